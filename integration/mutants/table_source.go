@@ -32,11 +32,11 @@ var sourceMutants = []Mutant{
 	{
 		Name:    "a row's waiting tick outlives its times",
 		Rule:    "new times drop the unstarted ticks of the old ones",
-		File:    "schedule/internal/recovery/backlog.go",
-		Old:     "verdict == ledger.LateMissed && t.dropped",
-		New:     "false",
-		Package: "./schedule",
-		Run:     "^(TestTicksFollowTheRow)$",
+		File:    "schedule/internal/recovery/decide.go",
+		Old:     "case f.leftRow:",
+		New:     "case false:",
+		Package: "./schedule/internal/recovery",
+		Run:     "^TestDecide$",
 	},
 	{
 		Name:    "a row reaches back before the first use",

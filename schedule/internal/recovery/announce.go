@@ -88,12 +88,12 @@ func announceAll(ctx context.Context, jobs []*Job, refresh bool) {
 // only if its stored schedule differs. sent is that of Engine.WriteResult, or nil if nothing
 // is sent: the job is removed, or its watchers refresh it.
 func (j *Job) Announce(refresh bool) (sent <-chan struct{}) {
-	if j.Host.Removed() || j.isFinishedRow() || refresh && !j.Claimer.Rank.Watches() {
+	if j.Host.Removed() || j.isFinishedRow() || refresh && !j.rank.Watches() {
 		return nil
 	}
 	w := quorum.ResultWrite{Refresh: refresh, OnConflict: j.announced.noteConflict, OnWatch: j.Watch,
-		Announcer: script.Announcer{Replica: j.Claimer.Access.Identity, Age: j.announced.age()}}
-	if j.Claimer.MaxAttempts > 1 { // see attemptDelay
+		Announcer: script.Announcer{Replica: j.access.Identity, Age: j.announced.age()}}
+	if j.policy.attempts > 1 { // see decideAttempt
 		w.Started = j.Scanner.startMs
 	}
 	return j.Ticks.Recorder.Announce(w)

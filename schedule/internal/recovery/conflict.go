@@ -76,7 +76,7 @@ func (l *conflictLog) check(ctx context.Context, jobs []*Job) {
 	var names []string
 	for _, j := range jobs {
 		if j.announced.inConflict(now) {
-			names = append(names, j.Claimer.Job)
+			names = append(names, j.name)
 		}
 	}
 	if len(names) == 0 && l.warned {

@@ -21,15 +21,8 @@
 //     under the lock counts (Job.resolveOne).
 //  5. Commit one decision on a majority of the nodes, release the lock, and repeat from step 4.
 //
-// The decision in step 5 depends on the job's options:
-//
-//	tick     option                          decision
-//	missed   none                            close it as missed, and report it
-//	missed   WithCatchUp, within its limits  run it now, oldest first
-//	lost     none, or no attempt left        close it as lost, and report it
-//	lost     WithAttempts                    start the next attempt
-//	waiting  OverlapWait                     run the newest, and close older ones as skipped
-//
+// Function decide has all rules for a tick, and the table in decide_test.go shows them: whether the
+// tick is run, reported, closed without a report, or left for a later scan.
 // Each decision needs a commit on a majority, so only one replica runs or reports a tick.
 //
 // A job is scanned about once for each tick, or less often if its ticks are frequent. While a run
@@ -37,19 +30,12 @@
 // operator, or a change of the stored schedule, also causes scans ([Job.Watch]). What the scans
 // have learned is kept by the job's name, and survives Remove and Add (memory).
 //
-// An operator can override the table. Job.classify applies these rules:
-//
-//   - A missed tick that was due during a pause is closed as paused, and is not reported.
-//   - While the job is paused, catch-up runs and further attempts wait.
-//   - A missed tick that was dropped is reported instead of caught up.
-//   - A lost tick that was canceled gets no further attempt.
-//
 // # How a missed tick is caught up
 //
 // Suppose that an hourly job has WithCatchUp, and that no replica is up at 03:00. A replica starts
 // at 03:20 and scans the job within five seconds. The nodes have stored the job's schedule since
-// before 03:00, so the scan lists that tick, and finds no record of it. Job.classify counts the
-// tick as missed, and backlog.selectCatchUp moves it to the ticks to run. Job.resolveOne commits
+// before 03:00, so the scan lists that tick, and finds no record of it. decide chooses a
+// catch-up run, and Job.classify adds the tick to those to run. Job.resolveOne commits
 // it, acquires the run lock, and passes the grant to [Host].StartRun. The run needs a
 // slot (Job.lacksSlot). After the run, the job is scanned for the next missed tick.
 //

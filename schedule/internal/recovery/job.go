@@ -4,8 +4,11 @@ import (
 	"errors"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/control"
+	"github.com/quorumlock/quorumlock/schedule/internal/roster"
 	"github.com/quorumlock/quorumlock/schedule/internal/slots"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
@@ -64,6 +67,13 @@ type Job struct {
 	Unaligned bool
 	// Row is nil unless the job comes from a source.
 	Row *Row
+
+	// Set by Adopt.
+	name     string
+	policy   policy
+	access   *bridge.Access
+	rank     *roster.Job
+	controls *control.Follower
 
 	*memory
 	announced announcements

@@ -57,7 +57,7 @@ func (m *memories) sweep(current []*Job, now time.Time) {
 		return
 	}
 	for _, j := range current {
-		m.byName[j.Claimer.Job], j.used = j.memory, now
+		m.byName[j.name], j.used = j.memory, now
 	}
 	maps.DeleteFunc(m.byName, func(_ string, old *memory) bool { return old.used.Before(m.swept) })
 	m.swept = now
@@ -66,8 +66,12 @@ func (m *memories) sweep(current []*Job, now time.Time) {
 // Adopt prepares a new Job for scans, and returns it. The Job continues where a removed Job of the
 // same name has stopped.
 func (s *Scanner) Adopt(j *Job) *Job {
-	j.Scanner, j.leftToWatchers = s, !j.Claimer.Rank.Watches()
-	j.memory, j.reloaded = s.memories.get(j.Claimer.Job)
+	c := j.Claimer // late runs must follow the same options as on-time claims
+	j.name, j.access, j.rank, j.controls = c.Job, &s.config.Access, c.Rank, c.Controls
+	j.policy = policy{catchUp: j.CatchUp, attempts: c.MaxAttempts, allowOverlap: c.AllowOverlap,
+		waitForRun: c.WaitForRun}
+	j.Scanner, j.leftToWatchers = s, !j.rank.Watches()
+	j.memory, j.reloaded = s.memories.get(j.name)
 	// No pass may have seen the previous Job: the passes start only once the nodes answer.
 	if old := j.current.Load(); old != nil && old.Spec.Description() == j.Spec.Description() {
 		j.firstAdded = cmp.Or(old.firstAdded, old.Added)

@@ -29,7 +29,7 @@ func (j *Job) closeOverdueRuns(ctx context.Context, r ledger.Snapshot, now time.
 		return retry
 	}
 	defer late.Release()
-	r, err := j.Claimer.Access.Engine.ReadJob(ctx, j.Claimer.Job)
+	r, err := j.access.Engine.ReadJob(ctx, j.name)
 	if overdue, next = j.overdueRuns(r, now); err != nil || len(overdue) == 0 ||
 		!late.CloseLost(context.WithoutCancel(ctx), claimTicks(overdue)) {
 		return retry
@@ -46,7 +46,7 @@ func (j *Job) overdueRuns(r ledger.Snapshot, now time.Time) (overdue []pastTick,
 		var end time.Time
 		if j.MaxRunTime > 0 { // a token is the time of the claim, give or take MaxTTL
 			began := later(run.At, time.UnixMicro(int64(run.Token)))
-			end = began.Add(j.MaxRunTime + j.Claimer.Access.MaxTTL)
+			end = began.Add(j.MaxRunTime + j.access.MaxTTL)
 		}
 		seen := time.UnixMilli(cancel.Expires).Add(control.PollInterval - quorum.ControlRetention)
 		if cancel.Cancels(run.Token) && (end.IsZero() || seen.Before(end)) {

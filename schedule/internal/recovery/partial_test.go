@@ -16,7 +16,7 @@ func TestReportThatReachedOneNodeIsFinished(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		j, _ := newHourlyJob(t, redlocktest.Start(t, 3), "replica")
-		j.CatchUp = CatchUp{Last: 2, Within: 24 * time.Hour}
+		j.policy.catchUp = CatchUp{Last: 2, Within: 24 * time.Hour}
 		first, second := time.Now().Add(-3*time.Hour), time.Now().Add(-2*time.Hour)
 		ticks := []pastTick{{Tick: j.Ticks.Tick(first, second)},
 			{Tick: j.Ticks.Tick(second, time.Now())}}

@@ -36,10 +36,10 @@ func (j *Job) isWatched() bool {
 // run or a rerun holds the run lock. A claim would skip the tick, but a missed tick is caught up.
 // It reads the nodes only while the job is watched, and then blocks for at most NodeTimeout.
 func (j *Job) YieldsToRequest(ctx context.Context) bool {
-	if j.CatchUp.Last == 0 || j.Claimer.AllowOverlap || j.Claimer.WaitForRun || !j.isWatched() {
+	if j.policy.catchUp.Last == 0 || j.policy.allowOverlap || j.policy.waitForRun || !j.isWatched() {
 		return false
 	}
-	r, _ := j.Claimer.Access.Engine.ReadJob(ctx, j.Claimer.Job)
+	r, _ := j.access.Engine.ReadJob(ctx, j.name)
 	return slices.ContainsFunc(r.History().Ticks, func(t ledger.TickStatus) bool {
 		return t.Status == ledger.StatusRunning && (t.Manual || t.Rerun)
 	})
@@ -92,7 +92,7 @@ func (j *Job) storeWaiting(r ledger.Snapshot, b backlog) {
 		j.local.addUnresolved(at) // after a loss of data, later ticks would suggest that it has run
 	}
 	if (added || len(waiting)+len(forRun) == 0 && r.ListsWaiting()) && j.confirmed() {
-		j.Claimer.Access.Engine.WriteWaiting(j.Claimer.Job, waiting, forRun...)
+		j.access.Engine.WriteWaiting(j.name, waiting, forRun...)
 	}
 }
 

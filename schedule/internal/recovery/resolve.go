@@ -26,7 +26,7 @@ func (j *Job) resolveOne(ctx context.Context, b backlog, ticks []pastTick, now t
 		return b
 	}
 	defer late.Release()
-	r, err := j.Claimer.Access.Engine.ReadJob(ctx, j.Claimer.Job)
+	r, err := j.access.Engine.ReadJob(ctx, j.name)
 	if err != nil || !j.confirmed() { // the claim may have taken long
 		return b
 	}
@@ -60,7 +60,7 @@ func (j *Job) resolveOne(ctx context.Context, b backlog, ticks []pastTick, now t
 		if j.startRun(ctx, late, b.toRun[0].Tick) {
 			delete(b.suspects, b.toRun[0].ID())
 			b.toRun, b.blocked = b.toRun[1:], true
-			if len(b.toRun) > 0 && j.Claimer.AllowOverlap {
+			if len(b.toRun) > 0 && j.policy.allowOverlap {
 				j.ScanSoon()
 			}
 		}
@@ -106,9 +106,9 @@ type Report struct {
 
 func (j *Job) newReport(kind error, ticks []pastTick) *Report {
 	last := ticks[len(ticks)-1]
-	return &Report{Kind: kind, Job: j.Claimer.Job, First: ticks[0].At.UTC(), Last: last.At.UTC(),
+	return &Report{Kind: kind, Job: j.name, First: ticks[0].At.UTC(), Last: last.At.UTC(),
 		Count: len(ticks), Attempt: max(last.Retry.Number-1, 1), dataLoss: last.dataLoss,
-		hint: j.CatchUp.Last > 0 && !j.CatchUp.AfterRestart}
+		hint: j.policy.catchUp.Last > 0 && !j.policy.catchUp.AfterRestart}
 }
 
 // withRequest adds to r whether its last tick is a manual run or a rerun, and returns r.

@@ -77,7 +77,7 @@ func TestMissedTicksAreReportedOrCaughtUpOnce(t *testing.T) {
 		first, host := newHourlyJob(t, nodes, "first")
 		second, secondHost := newHourlyJob(t, nodes, "second")
 		for _, j := range []*Job{first, second} {
-			j.CatchUp = CatchUp{Last: 1, Within: 24 * time.Hour}
+			j.policy.catchUp = CatchUp{Last: 1, Within: 24 * time.Hour}
 			j.scanNow(t)
 		}
 		if len(host.reports) != 1 || len(host.grants) != 1 {
@@ -107,7 +107,7 @@ func TestStaleBacklogStartsNoAttempt(t *testing.T) {
 		fast, fastHost := newHourlyJob(t, nodes, "fast")
 		slow, slowHost := newHourlyJob(t, nodes, "slow")
 		for _, j := range []*Job{dead, fast, slow} {
-			j.Claimer.MaxAttempts = 3
+			j.Claimer.MaxAttempts, j.policy.attempts = 3, 3
 		}
 		tick := dead.Ticks.Tick(time.Now(), time.Time{})
 		g, err := dead.Claimer.Claim(t.Context(), tick)

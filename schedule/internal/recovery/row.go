@@ -96,7 +96,7 @@ func (j *Job) isScheduled(at time.Time) bool {
 // RowOwes reports whether a tick from before this replica had the row counts, and neither it nor a
 // later tick has been committed. It blocks while it reads the nodes.
 func (j *Job) RowOwes(ctx context.Context, at time.Time) bool {
-	r, _ := j.Claimer.Access.Engine.ReadJob(ctx, j.Claimer.Job)
+	r, _ := j.access.Engine.ReadJob(ctx, j.name)
 	if !r.Answered() {
 		return false
 	}

@@ -90,10 +90,10 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) 
 // scanStart returns the time after which this replica must check for missed ticks. Ticks from
 // before the replica had the job count only if the nodes stored the same schedule then.
 func (j *Job) scanStart(r ledger.Snapshot, replicaStart time.Time) time.Time {
-	maxTTL := j.Claimer.Access.MaxTTL
+	maxTTL := j.access.MaxTTL
 	from := later(j.Scanner.config.Clock.At(j.state.added), replicaStart)
 	stored := r.ScheduleSince(j.Ticks.Recorder.Description())
-	if !stored.IsZero() && j.CatchUp.Last == 0 {
+	if !stored.IsZero() && j.policy.catchUp.Last == 0 {
 		stored = later(stored, r.FirstVoteTime(maxTTL))
 	}
 	if !stored.IsZero() && stored.Before(from) {
@@ -106,7 +106,7 @@ func (j *Job) scanStart(r ledger.Snapshot, replicaStart time.Time) time.Time {
 		from = j.rowStart(r.History, from)
 	}
 	// A new job on new nodes has not missed the ticks from before the nodes first voted.
-	if q := j.local.quarantinedTicks(); q.last.After(from) && j.CatchUp.Last == 0 &&
+	if q := j.local.quarantinedTicks(); q.last.After(from) && j.policy.catchUp.Last == 0 &&
 		r.IsNewSince(q.first.Add(-maxTTL)) {
 		from = q.last
 	}
@@ -164,7 +164,7 @@ func (j *Job) yieldToNextTick(t pastTick) bool {
 	next := j.state.times.Since(now.Add(-minPassInterval))
 	near := len(next) > 1 && next[0].Sub(now) < minPassInterval &&
 		next[1].Sub(next[0]) >= 4*minPassInterval
-	if !near || t.Retry.Number > 0 || j.Claimer.AllowOverlap || j.Claimer.WaitForRun {
+	if !near || t.Retry.Number > 0 || j.policy.allowOverlap || j.policy.waitForRun {
 		return false
 	}
 	j.scanSoon.Store(true)
@@ -209,7 +209,7 @@ func (j *Job) scanInterval(b backlog, ticks []pastTick, nextExpiry, now time.Tim
 // rescanInterval returns the time between two scans of a job that has open ticks.
 func (j *Job) rescanInterval(b backlog, now time.Time) time.Duration {
 	limit := maxRescanInterval
-	if j.Claimer.MaxAttempts > 1 {
+	if j.policy.attempts > 1 {
 		limit = attemptScanInterval
 		if len(b.suspects) > 0 {
 			limit = claim.MinAttemptDelay
@@ -223,7 +223,7 @@ func (j *Job) rescanInterval(b backlog, now time.Time) time.Duration {
 
 // maxHealthyInterval returns the longest time for which a healthy job collects ticks for one scan.
 func (j *Job) maxHealthyInterval() time.Duration {
-	if j.Claimer.MaxAttempts > 1 {
+	if j.policy.attempts > 1 {
 		return attemptScanInterval
 	}
 	return maxScanInterval
@@ -254,7 +254,7 @@ func (j *Job) retireIfFinished(r ledger.Snapshot, now time.Time) {
 		j.state.finishedAt = time.Time{}
 	case j.state.finishedAt.IsZero():
 		j.state.finishedAt = now
-	case j.Claimer.Controls.Pause(j.Claimer.Job, r.Pause().Pause()).KeepsJob(now):
+	case j.controls.Pause(j.name, r.Pause().Pause()).KeepsJob(now):
 	case now.Sub(j.state.finishedAt) >= delay:
 		j.Host.Retire()
 	}

@@ -148,7 +148,7 @@ func (s *Scanner) scanDue(ctx context.Context, jobs []*Job) time.Duration {
 // firstScanDelay returns a random time until the job's first scan. A replica that has just started
 // is the youngest, and must find an interrupted run within its head start.
 func (j *Job) firstScanDelay() time.Duration {
-	if j.Claimer.MaxAttempts > 1 {
+	if j.policy.attempts > 1 {
 		return rand.N(youngestScanInterval)
 	}
 	return rand.N(firstScanSpread)
@@ -163,7 +163,7 @@ func (s *Scanner) readBatch(
 	all := make([]ledger.Snapshot, len(jobs))
 	var wg sync.WaitGroup
 	for i, j := range jobs {
-		wg.Go(func() { all[i], _ = s.config.Access.Engine.ReadJob(ctx, j.Claimer.Job) })
+		wg.Go(func() { all[i], _ = s.config.Access.Engine.ReadJob(ctx, j.name) })
 	}
 	wg.Wait()
 	retry := time.Now().Add(minScanInterval)

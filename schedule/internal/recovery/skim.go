@@ -37,7 +37,7 @@ func (s *Scanner) skim(ctx context.Context, due []*Job) (rest []*Job) {
 	var ticks []quorum.TickID
 	for _, j := range due {
 		from := j.state.skim.from
-		if !j.state.skim.allowed || j.Claimer.Rank.Watches() || engine.Joining() != 0 {
+		if !j.state.skim.allowed || j.rank.Watches() || engine.Joining() != 0 {
 			rest = append(rest, j)
 			continue
 		}
@@ -50,7 +50,7 @@ func (s *Scanner) skim(ctx context.Context, due []*Job) (rest []*Job) {
 			continue
 		}
 		for _, t := range k.expired {
-			ticks = append(ticks, quorum.TickID{Job: j.Claimer.Job, At: t.ID()})
+			ticks = append(ticks, quorum.TickID{Job: j.name, At: t.ID()})
 		}
 		skims = append(skims, k)
 	}
@@ -108,7 +108,8 @@ func (j *Job) isClosed(s roster.Sighting) bool {
 	if s.Outcome != "" {
 		return s.Outcome != script.OutcomeTry && s.Outcome != script.OutcomeLost
 	}
-	mayBeOverdue := s.State == script.StateRun && j.MaxRunTime > 0 && j.Claimer.StoresResults
+	mayBeOverdue := s.State == script.StateRun && j.MaxRunTime > 0 &&
+		j.Ticks.Recorder.KeepsResults()
 	return s.Owner != "" && !script.PromisesResult(s.State) && !mayBeOverdue &&
 		!j.Claimer.IsAbandoned(s.Owner)
 }

@@ -23,11 +23,11 @@ func (j *Job) lacksSlot(t claim.Tick) bool {
 		return false
 	}
 	pool := j.Scanner.config.Slots
-	if t.Retry.Number == 0 && !j.Claimer.AllowOverlap && pool.HasTickAfter(j.Claimer.Job, t.At) {
+	if t.Retry.Number == 0 && !j.policy.allowOverlap && pool.HasTickAfter(j.name, t.At) {
 		return true
 	}
 	if j.slot == nil {
-		r := slots.Request{Job: j.Claimer.Job, At: t.At, Place: t.At, Ready: j.ScanSoon}
+		r := slots.Request{Job: j.name, At: t.At, Place: t.At, Ready: j.ScanSoon}
 		if t.Retry.Number > 0 {
 			r.Place = time.Time{} // the interrupted run already had a slot
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 // Under OverlapWait, a tick that meets a run gets no record, and so looks like a missed tick. This
-// file tells the two apart, and picks the waiting tick to start (decision 37 in docs/design.md).
+// file tells the two apart (decision 37 in docs/design.md).
 
 // waitScanInterval is the time between two scans while a tick waits. They matter only if the run's
 // replica dies or shuts down; otherwise that replica scans when the run ends.
@@ -39,7 +39,7 @@ func (w *waitedTicks) has(id int64) bool {
 // mayWait reports whether a scan must check t even within its Grace. The nodes may have found t due
 // before this replica's clock does.
 func (j *Job) mayWait(t pastTick, now time.Time) bool {
-	return j.Claimer.WaitForRun && (!t.At.After(now) || j.waited.has(t.ID()))
+	return j.policy.waitForRun && (!t.At.After(now) || j.waited.has(t.ID()))
 }
 
 // metRun reports whether t, which has not run, was due during a run. Any of these shows that:
@@ -53,33 +53,21 @@ func (j *Job) metRun(r ledger.Snapshot, history func() ledger.JobHistory, t past
 		return run.At.UnixMilli() != t.ID() && later(run.At, run.Began).Before(t.cutoff) &&
 			(run.Status == ledger.StatusRunning || run.Began.Add(run.Took).After(t.At) && run.Took > 0)
 	}
-	met := j.Claimer.WaitForRun && (j.waited.has(t.ID()) || isListed(r.WaitingForRun(), t) ||
+	return j.policy.waitForRun && (j.waited.has(t.ID()) || isListed(r.WaitingForRun(), t) ||
 		slices.ContainsFunc(history().Ticks, inProgress))
-	if met {
-		j.waited.add(t.ID())
-	}
-	return met
 }
 
 func isListed(list []time.Time, t pastTick) bool {
 	return slices.ContainsFunc(list, t.At.Truncate(time.Millisecond).Equal)
 }
 
-// selectWaiting moves the newest of b.skipped behind all other ticks to run, unless a later tick is
-// due or has a record. It reads the clock again, because the scan may have stalled.
-func (j *Job) selectWaiting(b *backlog, history func() ledger.JobHistory) {
-	if len(b.skipped) == 0 {
-		return
-	}
-	now, newest := j.Scanner.config.Clock.Now(), b.skipped[len(b.skipped)-1]
-	b.recheckBy(now.Add(waitScanInterval))
-	replaces := func(t ledger.TickStatus) bool {
-		return t.At.UnixMilli() > newest.ID() && t.Token != 0 && !t.Manual
-	}
-	if (newest.Next.IsZero() || now.Before(newest.Next)) &&
-		!slices.ContainsFunc(history().Ticks, replaces) {
-		b.skipped, b.toRun = b.skipped[:len(b.skipped)-1], append(b.toRun, newest)
-	}
+// isReplaced reports whether a tick after t is due or has a record. It reads the clock again,
+// because the scan may have stalled.
+func (j *Job) isReplaced(history ledger.JobHistory, t pastTick) bool {
+	return !t.Next.IsZero() && !j.Scanner.config.Clock.Now().Before(t.Next) ||
+		slices.ContainsFunc(history.Ticks, func(other ledger.TickStatus) bool {
+			return other.At.UnixMilli() > t.ID() && other.Token != 0 && !other.Manual
+		})
 }
 
 // retryWaiting requests an early scan if this one could not take the next step for a waiting tick,
@@ -92,5 +80,5 @@ func (b *backlog) retryWaiting(now time.Time) {
 
 // mayHaveDelayed reports whether a tick may be waiting for the run of g, which has just ended.
 func (j *Job) mayHaveDelayed(g *claim.Grant) bool {
-	return j.Claimer.WaitForRun && j.Scanner.config.Clock.Now().Add(minPassInterval).After(g.Next)
+	return j.policy.waitForRun && j.Scanner.config.Clock.Now().Add(minPassInterval).After(g.Next)
 }

@@ -29,7 +29,7 @@ const (
 
 // watchDelay returns how long after a run's last sign of life the job is scanned, without jitter.
 func (j *Job) watchDelay() time.Duration {
-	if j.Claimer.MaxAttempts > 1 {
+	if j.policy.attempts > 1 {
 		return attemptWatchDelay
 	}
 	return lostWatchDelay
@@ -37,7 +37,7 @@ func (j *Job) watchDelay() time.Duration {
 
 // watchJitter returns a random delay that spreads the scans of runs that started together.
 func (j *Job) watchJitter() time.Duration {
-	if j.Claimer.MaxAttempts > 1 {
+	if j.policy.attempts > 1 {
 		return rand.N(attemptWatchJitter)
 	}
 	return rand.N(lostWatchJitter)
@@ -46,22 +46,22 @@ func (j *Job) watchJitter() time.Duration {
 // watchesStarts reports whether ticks are checked before their cutoff. That needs runs that start
 // at the scheduled time and promise a result.
 func (j *Job) watchesStarts() bool {
-	return j.Claimer.MaxAttempts > 1 ||
-		j.Ticks.Recorder.KeepsResults() && !j.Claimer.AllowOverlap && !j.Unaligned
+	return j.policy.attempts > 1 ||
+		j.Ticks.Recorder.KeepsResults() && !j.policy.allowOverlap && !j.Unaligned
 }
 
 // untilLockCheck returns the time until watchDelay has passed since a run lock was renewed, and the
 // lock has expired unless it was renewed again. ttl is the lock's remaining time.
 func (j *Job) untilLockCheck(ttl time.Duration) time.Duration {
-	return ttl + max(j.watchDelay()-j.Claimer.Access.TTL, 0) + j.watchJitter()
+	return ttl + max(j.watchDelay()-j.access.TTL, 0) + j.watchJitter()
 }
 
 // untilRunCheck returns the time until the next scan, if a tick's run may hold the run lock.
 func (j *Job) untilRunCheck(r ledger.Snapshot, holder string) time.Duration {
-	if j.Claimer.MaxAttempts > 1 && !r.HasNewerReplica(j.Scanner.startMs) && !j.Host.Running() {
+	if j.policy.attempts > 1 && !r.HasNewerReplica(j.Scanner.startMs) && !j.Host.Running() {
 		return youngestScanInterval
 	}
-	return j.untilLockCheck(cmp.Or(r.RunLockTTL(holder), j.Claimer.Access.TTL))
+	return j.untilLockCheck(cmp.Or(r.RunLockTTL(holder), j.access.TTL))
 }
 
 // nextTickCheck returns when the job must be scanned for the tick that expires at nextExpiry, or
@@ -75,7 +75,7 @@ func (j *Job) nextTickCheck(
 	case !j.isFrequent(ticks):
 		return nextExpiry.Add(j.watchJitter())
 	case len(r.Unfinished(now)) > len(r.Unfinished(ticks[len(ticks)-1].At)): // it has started
-		holder, _ := r.RunLockHolder(j.Claimer.Access.MaxTTL)
+		holder, _ := r.RunLockHolder(j.access.MaxTTL)
 		return later(nextExpiry, now.Add(j.untilLockCheck(r.RunLockTTL(holder))))
 	}
 	return time.Time{}

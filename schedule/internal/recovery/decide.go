@@ -1,0 +1,246 @@
+package recovery
+
+import (
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+)
+
+// This file decides what happens to one past tick. It is pure: facts.go gathers its input, and
+// backlog.go applies its output. The table in decide_test.go has a row for each rule.
+
+const (
+	// lostDelay is how long a tick must lack both its run lock and a result before it is reported.
+	// Until then the result may still arrive. Or the replica that committed the tick may find that
+	// it never started the run, which takes at most MaxPassInterval.
+	lostDelay = MaxPassInterval + minRescanInterval
+	// youngestHeadStart is how long older replicas leave a further attempt to the youngest one. It
+	// covers the extra time that the youngest may need to notice the interrupted run.
+	youngestHeadStart = youngestScanInterval + time.Second
+	// maxNewerRecords is how many records may follow a tick that waits for its catch-up run. The
+	// nodes keep only the newest records, and a tick that is older than those cannot be reported.
+	maxNewerRecords = ledger.MaxTicks - 4*ticksPerScan
+)
+
+// A policy holds the options of a job that apply to its past ticks.
+type policy struct {
+	catchUp      CatchUp
+	attempts     int  // WithAttempts; 0 means 1
+	allowOverlap bool // OverlapAllow
+	waitForRun   bool // OverlapWait
+}
+
+// facts is what a scan knows about one tick.
+type facts struct {
+	records ledger.LateVerdict // what the nodes' records say
+	age     time.Duration      // since the scheduled time
+	overdue time.Duration      // since the tick's cutoff; negative within Grace
+
+	skimmed     bool // a skim has seen the tick closed
+	taken       bool // one claim's record is on a majority
+	restarted   bool // most nodes have restarted since the tick was due
+	undecidable bool // only joining nodes could decide the tick
+	leftRow     bool // the job is a row, and no longer has this time
+
+	// What operators have asked for.
+	paused   bool // the tick was due during a pause
+	dropped  bool // its catch-up run was dropped
+	canceled bool // Cancel was called after its first attempt had started
+
+	// For a tick that has not run.
+	metRun       bool // it was due during a run
+	replaced     bool // it met a run, and a newer tick is due, waits or has a record
+	reportBegun  bool // some node records it as missed
+	newerMissed  int  // how many newer ticks are missed
+	newerReport  bool // one of those is to be reported
+	newerRecords int  // how many newer ticks are not missed
+
+	// For a tick that may have started.
+	running      bool          // its run may hold the run lock
+	stoppedFor   time.Duration // how long scans have seen it without the run lock and a result
+	nextAttempt  int           // the number of the next attempt; 0 if the records allow none
+	fewNodes     bool          // the nodes that may get that attempt's commit are no majority
+	newerReplica bool          // a replica with the job has started after this one
+
+	// Evidence that a tick did not finish, for when most nodes have lost their data.
+	owed        bool // this replica knows that; see Job.owes
+	lacksResult bool // a node that should have its result has none
+	staleRecord bool // but later runs show that its run was over long before the loss
+	wasOpen     bool // this replica's previous scan left it open
+}
+
+// An action is what a scan does about a tick.
+type action string
+
+// The actions. All but the first leave the tick open until a commit has succeeded.
+const (
+	ignore       action = "ignore"
+	keepOpen     action = "leave to a later scan"
+	awaitStart   action = "wait for an on-time start"
+	awaitAttempt action = "wait for the next attempt, and hold back catch-up runs"
+	closePaused  action = "close as paused"
+	closeSkipped action = "close as skipped"
+	reportMissed action = "report as missed"
+	reportLost   action = "report as lost"
+	startAttempt action = "start the next attempt"
+	startCatchUp action = "start a catch-up run"
+	startWaiting action = "start after the run in progress"
+)
+
+// A decision is an action and its reason.
+type decision struct {
+	action action
+	reason string
+	// delay, if not 0, is the value of facts.stoppedFor at which the action changes.
+	delay time.Duration
+}
+
+func (a action) because(reason string) decision { return decision{action: a, reason: reason} }
+
+// decide says what happens to a tick. The first rule that applies decides.
+func decide(p policy, f facts) decision {
+	switch {
+	case f.records == ledger.LateClosed:
+		return ignore.because("it ran, or was skipped or reported")
+	case f.records == ledger.LateLost: // even if a skim saw it closed, because a rerun can be lost
+		return decideStarted(p, f)
+	case f.skimmed:
+		return ignore.because("a skim saw it closed")
+	case f.records == ledger.LateMissed:
+		return decideNotRun(p, f)
+	case f.records == ledger.LateForgotten:
+		return decideAfterDataLoss(f)
+	case f.undecidable && f.overdue >= lostDelay: // no commit of this replica is still in progress
+		return ignore.because("no scan can ever decide it")
+	case f.mayStartOnTime():
+		return awaitStart.because("it is within Grace")
+	}
+	return keepOpen.because("too few nodes were read")
+}
+
+// decideNotRun decides about a tick that no replica can have run.
+func decideNotRun(p policy, f facts) decision {
+	switch {
+	case f.leftRow:
+		return ignore.because("its row no longer has that time")
+	case f.waitsForRun(p) && f.replaced:
+		return closeSkipped.because("only the newest tick waits for a run")
+	case f.waitsForRun(p):
+		return startWaiting.because("it was due during a run")
+	case f.mayStartOnTime():
+		return awaitStart.because("it is within Grace")
+	case f.paused:
+		return closePaused.because("it was due during a pause")
+	}
+	return decideMissed(p.catchUp, f)
+}
+
+// decideMissed chooses between a report and a catch-up run.
+func decideMissed(c CatchUp, f facts) decision {
+	switch {
+	case f.newerMissed >= c.Last, f.age > c.Within:
+		return reportMissed.because("WithCatchUp does not cover it")
+	case f.dropped:
+		return reportMissed.because("an operator dropped it")
+	case f.reportBegun, f.newerReport:
+		// Once another node restarts, only the replica that began the report can decide the tick,
+		// and that replica may be gone before the run can start.
+		return reportMissed.because("a report has begun")
+	case f.newerRecords > maxNewerRecords:
+		return reportMissed.because("the nodes are about to drop it")
+	}
+	return startCatchUp.because("WithCatchUp covers it")
+}
+
+// decideStarted decides about a tick that a replica may have started, and that has no result.
+func decideStarted(p policy, f facts) decision {
+	switch {
+	case f.mayStartOnTime():
+		return awaitStart.because("it is within Grace")
+	case f.nextAttempt > 0 && f.nextAttempt <= p.attempts && !f.canceled:
+		return decideAttempt(f)
+	case f.running:
+		return keepOpen.because("its run may be in progress")
+	case f.stoppedFor < lostDelay:
+		return decision{keepOpen, "its result may still arrive", lostDelay}
+	}
+	return decision{reportLost, "it has no result and gets no further attempt", lostDelay}
+}
+
+// decideAttempt decides when the next attempt starts. The youngest replica goes first, because a
+// rolling deploy is about to stop older ones.
+func decideAttempt(f facts) decision {
+	delay := claim.MinAttemptDelay
+	if f.newerReplica {
+		delay += youngestHeadStart
+	}
+	switch {
+	case f.fewNodes:
+		return decision{keepOpen, "too few nodes were read", delay}
+	case f.running:
+		return awaitAttempt.because("its run may be in progress")
+	case f.stoppedFor < delay:
+		return decision{awaitAttempt, "its result may still arrive", delay}
+	}
+	return decision{startAttempt, "its run was interrupted", delay}
+}
+
+// decideAfterDataLoss decides about a tick for which most nodes have lost their data.
+func decideAfterDataLoss(f facts) decision {
+	switch {
+	case f.mayStartOnTime():
+		return awaitStart.because("it is within Grace")
+	case f.paused:
+		return ignore.because("it was due during a pause")
+	case !f.mayBeUnfinished():
+		return ignore.because("nothing suggests that it did not finish")
+	case f.running:
+		return keepOpen.because("its run may be in progress")
+	}
+	// The nodes' quarantine gave the result time to arrive.
+	return reportLost.because("it is unknown whether it ran")
+}
+
+// mayStartOnTime reports whether on-time claims may still be in progress, also this replica's.
+func (f facts) mayStartOnTime() bool { return f.overdue < 0 && !f.taken && !f.graceIsVoid() }
+
+// graceIsVoid reports whether the rest of a long Grace is of no use, because most nodes have
+// restarted since the tick was due. A tick that would be dropped without a report keeps its Grace:
+// this replica's own claim, which may be waiting for a slot, can still show that it did not run.
+func (f facts) graceIsVoid() bool {
+	return f.age >= spec.MaxDefaultGrace && f.restarted &&
+		(f.records != ledger.LateForgotten || f.mayBeUnfinished())
+}
+
+// mayBeUnfinished reports whether there is evidence that the tick did not finish. A stale record
+// without a result is not evidence, unless this replica was already waiting to close the tick.
+func (f facts) mayBeUnfinished() bool {
+	return f.owed || f.lacksResult && (!f.staleRecord || f.wasOpen)
+}
+
+// waitsForRun reports whether the tick has no record because it waits for a run to end.
+func (f facts) waitsForRun(p policy) bool {
+	return p.waitForRun && f.metRun && !f.paused && !f.reportBegun
+}
+
+// obstacles is what can delay the runs that decide has chosen for a job.
+type obstacles struct {
+	paused       bool // the job is paused now
+	runLock      bool // its run lock may be held
+	runsHere     bool // this replica has a run of it in progress
+	attemptNext  bool // the first run to start is a further attempt
+	attemptLater bool // a tick has the action awaitAttempt
+}
+
+// delayRuns reports whether no late run of the job may start now.
+func (o obstacles) delayRuns(p policy) bool {
+	switch {
+	case o.paused, o.runLock && !p.allowOverlap:
+		return true
+	case o.attemptNext:
+		return o.runsHere // the previous attempt may ignore its context
+	}
+	return o.attemptLater
+}

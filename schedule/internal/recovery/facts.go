@@ -1,0 +1,134 @@
+package recovery
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// A view is one reading of a job's records. It gathers the facts about the job's ticks.
+type view struct {
+	ledger.Snapshot
+	job    *Job
+	voters vote.Set
+	now    time.Time
+
+	history func() ledger.JobHistory // merged on first use
+	pause   script.Pause
+	holder  string // of the run lock; "" if unknown
+	held    bool   // the run lock may be held
+}
+
+func (j *Job) newView(r ledger.Snapshot, voters vote.Set, now time.Time) *view {
+	r.TrustRestored = j.policy.catchUp.AfterRestart
+	// The run lock matters even if this replica allows overlap: during a deploy, the replica that
+	// runs the tick may have different options.
+	holder, held := r.RunLockHolder(j.access.MaxTTL)
+	return &view{Snapshot: r, job: j, voters: voters, now: now, holder: holder, held: held,
+		history: sync.OnceValue(r.History), pause: j.controls.Pause(j.name, r.Pause().Pause())}
+}
+
+// factsOf returns the facts about a tick, except those that depend on newer ticks. It also adds to
+// t what a late claim and a report need.
+func (v *view) factsOf(t *pastTick) facts {
+	j, id, reads := v.job, t.ID(), v.Tick(t.ID(), v.voters)
+	f := facts{records: ledger.DecideLate(reads, j.Claimer.IsAbandoned)}
+	if f.records == ledger.LateClosed { // as nearly all ticks are
+		return f
+	}
+	t.dataLoss, t.Trusted = f.records == ledger.LateForgotten, j.trustedNodes(reads)
+	f.age, f.overdue = v.now.Sub(t.At), v.now.Sub(t.cutoff)
+	f.skimmed, f.taken, f.restarted = j.state.skimmed.covers(id), j.isTaken(reads), v.RestartedSince(id)
+	f.leftRow, f.paused = t.dropped, v.pause.Covers(id)
+	switch f.records {
+	case ledger.LateLost:
+		t.Retry = ledger.DecideAttempt(reads, j.Claimer.IsAbandoned)
+		t.FirstFencing = firstFencing(id, reads)
+		f.nextAttempt, f.fewNodes = t.Retry.Number, t.Retry.Nodes.Len() < vote.Majority(len(reads))
+		f.canceled = j.controls.Canceled(j.name, t.FirstFencing, v.Cancel())
+		f.running, f.newerReplica = v.mayBeRunning(*t), v.HasNewerReplica(j.Scanner.startMs)
+		f.stoppedFor = v.now.Sub(cmp.Or(j.state.suspects[id], v.now))
+	case ledger.LateForgotten:
+		f.running, f.owed, f.wasOpen = v.mayBeRunning(*t), j.owes(id), j.state.wasOpen(id)
+		f.lacksResult = v.LacksResult(id, j.Ticks.Recorder.Description())
+		f.staleRecord = v.HasStaleRecord(id)
+	default:
+		f.undecidable = ledger.StaysUndecided(reads, j.access.Engine.Joining())
+		f.dropped = id < j.controls.DroppedBefore(j.name, v.Drop())
+		f.reportBegun = slices.ContainsFunc(reads, hasReport)
+		f.metRun = j.metRun(v.Snapshot, v.history, *t)
+		f.replaced = f.metRun && j.isReplaced(v.history(), *t)
+	}
+	return f
+}
+
+// mayBeRunning reports whether the run of t may hold the run lock.
+func (v *view) mayBeRunning(t pastTick) bool {
+	if !v.held || heldForAnotherRun(v.Snapshot, v.holder, t) {
+		return false
+	}
+	severalRuns := v.job.policy.waitForRun || len(v.Unfinished(v.now)) > 1
+	return t.FirstFencing == 0 || !severalRuns || !laterRunHoldsLock(v.history(), t)
+}
+
+// owes reports whether this replica knows without the nodes that a tick may not have finished.
+func (j *Job) owes(id int64) bool {
+	return j.local.isUnresolved(id) || !j.OwedSince.IsZero() && id > j.OwedSince.UnixMilli()
+}
+
+// trustedNodes returns the nodes that have data for a tick under WithCatchUpAfterRestart. The reply
+// to a claim cannot show that, because it ignores restored data.
+func (j *Job) trustedNodes(reads []ledger.LateRead) (nodes vote.Set) {
+	for i, r := range reads {
+		if j.policy.catchUp.AfterRestart && r.Granted && r.Knows {
+			nodes |= 1 << i
+		}
+	}
+	return nodes
+}
+
+// isTaken reports whether one claim's record of a tick is on a majority. No other replica can then
+// start the tick on time, even within Grace.
+func (j *Job) isTaken(reads []ledger.LateRead) bool {
+	records := make([]vote.Read, len(reads))
+	for i, r := range reads {
+		records[i] = r.Read
+	}
+	verdict, _, _ := vote.DecideTick(records, j.Claimer.IsAbandoned)
+	return verdict == vote.TickTaken
+}
+
+// firstFencing returns the fencing token of a tick's first attempt. If no node has the tick record,
+// it returns the tick's scheduled time in microseconds, which is about the smallest possible token.
+func firstFencing(id int64, reads []ledger.LateRead) uint64 {
+	var token uint64
+	for _, r := range reads {
+		token = max(token, r.Fencing)
+	}
+	return cmp.Or(token, uint64(id)*1000)
+}
+
+// heldForAnotherRun reports whether holder has the run lock for a run other than that of t.
+func heldForAnotherRun(r ledger.Snapshot, holder string, t pastTick) bool {
+	id := t.ID()
+	if holder != "" && !r.HasRecord(id, holder) && (!t.dataLoss || r.RunsLaterTick(id, holder)) {
+		return true
+	}
+	return r.HasRunAfter(id)
+}
+
+// laterRunHoldsLock reports whether the history shows that a run which was claimed after t holds
+// the run lock. The replica that lost the lock for t may have that run, so its name is no help.
+func laterRunHoldsLock(history ledger.JobHistory, t pastTick) bool {
+	runs := slices.DeleteFunc(slices.Clone(history.Ticks), func(run ledger.TickStatus) bool {
+		return run.Status != ledger.StatusRunning
+	})
+	return len(runs) == 1 && runs[0].At.UnixMilli() != t.ID() && runs[0].Token > t.FirstFencing
+}
+
+func hasReport(r ledger.LateRead) bool { return r.State == script.StateMiss }
