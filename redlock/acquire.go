@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -196,27 +197,24 @@ func (c *Client) pause(ctx context.Context, d time.Duration) bool {
 
 // outcomeError returns the error for a failed attempt.
 func (c *Client) outcomeError(op, name string, out quorum.Outcome) *RoundError {
-	e := c.noQuorumError(op, name, bridge.Failure{Votes: out.Votes, Errs: out.Errs, Err: out.Err})
-	e.Holder, e.Remaining = vote.Identity(out.Holder), out.Remaining
-	e.quarantined = e.quarantined && out.Verdict == vote.NoQuorum
-	switch {
-	case out.Err != nil:
-	case out.Verdict == vote.Held:
-		e.kinds = []error{ErrHeld}
-	case out.Verdict == vote.Split:
-		e.detail = "the votes are split between contenders"
-	case out.RaiseFailed:
-		e.detail = "too few nodes stored the fencing token in time"
+	f := bridge.FailureOf(out)
+	if out.Verdict == vote.Held && out.Err == nil {
+		f.Kind = ErrHeld
 	}
+	e := c.noQuorumError(op, name, f)
+	e.quarantined = e.quarantined && out.Verdict == vote.NoQuorum
 	return e
 }
 
 // noQuorumError returns the error for a step that did not get a majority.
 func (c *Client) noQuorumError(op, name string, f bridge.Failure) *RoundError {
 	e := c.roundError(op, name, f.Errs)
-	e.Votes, e.kinds = f.Votes, []error{ErrNoQuorum}
-	e.quarantined = slices.ContainsFunc(f.Errs, isQuarantined)
+	e.Votes, e.kinds, e.detail = f.Votes, []error{cmp.Or(f.Kind, ErrNoQuorum)}, f.Detail
+	e.Holder, e.Remaining = vote.Identity(f.Holder), f.Remaining
+	e.quarantined = f.Kind == nil && slices.ContainsFunc(f.Errs, isQuarantined)
 	switch {
+	case f.Kind != nil && f.Err != nil:
+		e.kinds = append(e.kinds, f.Err)
 	case errors.Is(f.Err, quorum.ErrStopped):
 		e.kinds = []error{ErrClosed}
 	case f.Err != nil:

@@ -8,7 +8,6 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum"
-	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // init registers the hooks in package bridge. They give redlocktest, schedule and the command
@@ -56,28 +55,9 @@ func (c *Client) access() bridge.Access {
 			}
 			return nil
 		},
-		Hold: func(lock any) *quorum.Hold { return lock.(*Lock).hold },
-		Error: func(op, name string, out quorum.Outcome) error {
-			return c.outcomeError(op, name, out)
-		},
-		NoQuorum: func(op, name string, f bridge.Failure) error { return c.noQuorumError(op, name, f) },
-		Held: func(op, name, owner string) error {
-			e := c.roundError(op, name, nil)
-			e.Holder, e.kinds = vote.Identity(owner), []error{ErrHeld}
-			return e
-		},
+		Hold:    func(lock any) *quorum.Hold { return lock.(*Lock).hold },
+		Error:   func(op, name string, f bridge.Failure) error { return c.noQuorumError(op, name, f) },
 		Explain: explain,
-		HoldError: func(op, name string, kind error, got quorum.Confirmation) error {
-			e := c.roundError(op, name, got.Errs)
-			e.Votes, e.kinds = got.Tally.Ours, []error{kind}
-			e.Holder, e.Remaining = vote.Identity(got.Holder), got.Remaining
-			if got.Err != nil {
-				e.kinds = append(e.kinds, got.Err)
-			} else if kind == ErrNoQuorum && e.Votes >= e.Quorum {
-				e.detail = "the lease had already expired"
-			}
-			return e
-		},
 	}
 }
 

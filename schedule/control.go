@@ -221,7 +221,7 @@ func (a *action) read(ctx context.Context) error {
 	}
 	a.now = nodes.Now()
 	if a.snapshot, err = a.Engine.ReadJob(ctx, a.job); err != nil || !a.snapshot.Answered() {
-		return a.NoQuorum(a.op, a.job, bridge.Failure{Err: err})
+		return a.Error(a.op, a.job, bridge.Failure{Err: err})
 	}
 	a.history = a.snapshot.History()
 	return nil

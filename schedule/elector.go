@@ -318,7 +318,12 @@ func (e *Elector) newError(kind error, got quorum.Confirmation) error {
 		kind, got.Err, got.Errs = redlock.ErrClosed, nil, nil
 	default:
 	}
-	return fmt.Errorf("schedule: %q: %w", e.name, e.access.HoldError("lead", e.name, kind, got))
+	f := bridge.Failure{Kind: kind, Votes: got.Tally.Ours, Errs: got.Errs, Err: got.Err,
+		Holder: got.Holder, Remaining: got.Remaining}
+	if kind == redlock.ErrNoQuorum && f.Err == nil && f.Votes >= e.access.Engine.Quorum() {
+		f.Detail = "the lease had already expired"
+	}
+	return fmt.Errorf("schedule: %q: %w", e.name, e.access.Error("lead", e.name, f))
 }
 
 // A Leader describes the current leader.

@@ -205,7 +205,7 @@ func (a *action) awaitAnswer(
 			return ledger.Answer{}, errNoAnswer
 		}
 	}
-	return ledger.Answer{}, a.NoQuorum(a.op, a.job, failure)
+	return ledger.Answer{}, a.Error(a.op, a.job, failure)
 }
 
 var errNoAnswer = fmt.Errorf("%w: too few nodes show whether a replica has started the run",

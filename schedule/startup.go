@@ -58,7 +58,7 @@ func (up *startup) awaitMajority() {
 	for s.claimCtx.Err() == nil && !s.clock.Synced() {
 		now := s.access.Clock.Now()
 		if logged.IsZero() || now.Since(logged) >= time.Minute {
-			err := s.access.NoQuorum("ask the time", "", up.lastSync)
+			err := s.access.Error("ask the time", "", up.lastSync)
 			if round, ok := errors.AsType[*redlock.RoundError](err); ok {
 				round.Op = "start scheduling" // the nodes' errors name the request
 			}

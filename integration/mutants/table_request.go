@@ -98,7 +98,7 @@ var requestMutants = []Mutant{
 	{
 		Name:    "request: the run lock outlives a failed commit",
 		Rule:    "a request that did not commit holds no lock",
-		File:    "schedule/internal/claim/request.go",
+		File:    "schedule/internal/claim/commit.go",
 		Old:     "_ = lock.Unlock(ctx) // if",
 		New:     "_ = lock // if",
 		Package: "./schedule",

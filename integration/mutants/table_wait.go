@@ -23,7 +23,7 @@ var waitMutants = []Mutant{
 	{
 		Name:    "a waiting tick is skipped without a commit",
 		Rule:    "L16: a skip is committed on a majority",
-		File:    "schedule/internal/claim/wait.go",
+		File:    "schedule/internal/claim/late.go",
 		Old:     "!l.close(ctx, ticks, script.StateSkip)",
 		New:     "false",
 		Package: "./schedule/internal/ticksim",

@@ -15,6 +15,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // NewClient returns a *redlock.Client that uses the given nodes and clock. It ignores Addrs and
@@ -58,28 +59,37 @@ type Access struct {
 	// Hold returns the engine's view of a *redlock.Lock.
 	Hold func(lock any) *quorum.Hold
 
-	// Error returns a *redlock.RoundError for a failed attempt.
-	Error func(op, name string, out quorum.Outcome) error
-
-	// NoQuorum returns a *redlock.RoundError for a step that did not get a majority.
-	NoQuorum func(op, name string, f Failure) error
-
-	// Held returns a *redlock.RoundError for something that the given owner token has.
-	Held func(op, name, owner string) error
+	// Error returns a *redlock.RoundError for a step that has failed.
+	Error func(op, name string, f Failure) error
 
 	// Explain adds the meaning and the remedy to a node's error.
 	Explain func(error) error
-
-	// HoldError returns a *redlock.RoundError for a lock that could not be confirmed. kind is the
-	// sentinel error that it matches.
-	HoldError func(op, name string, kind error, c quorum.Confirmation) error
 }
 
 // A Failure says why a step did not get a majority. All fields are optional.
 type Failure struct {
-	Votes int              // how many nodes agreed
-	Errs  []quorum.NodeErr // of the other nodes
-	Err   error            // the context's error or quorum.ErrStopped, if that ended the step
+	Kind   error            // the sentinel error to match; by default ErrNoQuorum or ErrClosed
+	Detail string           // for the error's text
+	Votes  int              // how many nodes agreed
+	Errs   []quorum.NodeErr // of the other nodes
+	Err    error            // the context's error or quorum.ErrStopped, if that ended the step
+
+	Holder    string        // owner token of the client that has the lock or the tick
+	Remaining time.Duration // as in quorum.Outcome
+}
+
+// FailureOf returns what the nodes have answered to an attempt.
+func FailureOf(out quorum.Outcome) Failure {
+	f := Failure{Votes: out.Votes, Errs: out.Errs, Err: out.Err, Holder: out.Holder,
+		Remaining: out.Remaining}
+	switch {
+	case out.Err != nil:
+	case out.Verdict == vote.Split:
+		f.Detail = "the votes are split between contenders"
+	case out.RaiseFailed:
+		f.Detail = "too few nodes stored the fencing token in time"
+	}
+	return f
 }
 
 // ReadError returns an error if a read failed or too few nodes answered it. errs holds the errors
@@ -94,5 +104,5 @@ func (a Access) ReadError(op, name string, errs []quorum.NodeErr, err error) err
 	if err == nil && answered >= a.Engine.Quorum() {
 		return nil
 	}
-	return a.NoQuorum(op, name, Failure{Votes: answered, Errs: errs, Err: err})
+	return a.Error(op, name, Failure{Votes: answered, Errs: errs, Err: err})
 }

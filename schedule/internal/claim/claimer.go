@@ -11,7 +11,6 @@ import (
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/ledger"
-	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -204,43 +203,29 @@ func (c *Claimer) decide(
 		return result{err: c.RoundError(ErrTickUndecided, t, out, ""), final: true}
 	case verdict == vote.TickTaken:
 		out.Free()
-		out.Verdict, out.Votes, out.Holder, out.Remaining = vote.Held, 0, owner, 0
-		return result{err: c.takenError(t, out, state), final: true, winner: vote.Identity(owner)}
+		return result{err: c.takenError(t, owner, state, out.Errs...), final: true,
+			winner: vote.Identity(owner)}
 	case t.tooLate(out.Reads, c.Access.Engine.Quorum()):
 		out.Free()
-		out.Verdict = vote.NoQuorum
 		return result{err: c.RoundError(ErrTickTooLate, t, out, "Grace has expired"), final: true}
 	case out.Verdict == vote.Won && verdict == vote.TickFree:
 		return c.startOnTime(ctx, t, out, ttl)
-	case out.Verdict == vote.Won && t.InSlot && isForgotten(out.Reads):
-		out.Free()
-		out.Verdict, out.Holder = vote.NoQuorum, owner
-		return result{final: true, err: ForgottenError{c.RoundError(ErrTickUndecided, t, out,
-			"most nodes have restarted since the tick was due, or have dropped its record")}}
 	case out.Verdict == vote.Won:
 		out.Free()
-		out.Verdict, out.Holder = vote.NoQuorum, owner
-		return result{err: c.RoundError(ErrTickUndecided, t, out,
+		f := bridge.Failure{Votes: out.Votes, Errs: out.Errs, Holder: owner}
+		if t.InSlot && isForgotten(out.Reads) {
+			return result{final: true, err: ForgottenError{c.NoQuorumError(ErrTickUndecided, t, f,
+				"most nodes have restarted since the tick was due, or have dropped its record")}}
+		}
+		return result{err: c.NoQuorumError(ErrTickUndecided, t, f,
 			"nodes that did not answer may have a commit of the tick")}
 	case out.Early > 0:
 		return result{err: c.RoundError(ErrTickTooEarly, t, out, "due in "+out.Early.String()),
 			wait: out.Early}
 	case out.Verdict == vote.Held:
 		// The holder is about to commit, or it has died and its claim lock will expire.
-		out.Verdict = vote.NoQuorum
 		return result{err: c.RoundError(ErrTickUndecided, t, out,
 			"another replica claimed the tick but has not committed it")}
 	}
 	return result{err: c.RoundError(ErrTickUndecided, t, out, "")}
-}
-
-// takenError returns the error for a tick that is committed with the given state.
-func (c *Claimer) takenError(t Tick, out quorum.Outcome, state string) error {
-	switch state {
-	case script.StatePause:
-		return c.RoundError(ErrTickPaused, t, out, "")
-	case script.StateSkip:
-		return c.RoundError(ErrTickTaken, t, out, "skipped: "+OverlapDetail)
-	}
-	return c.RoundError(ErrTickTaken, t, out, "")
 }

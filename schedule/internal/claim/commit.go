@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
@@ -66,21 +64,32 @@ func (c *Claimer) commitPaused(
 		return result{err: err}
 	}
 	newGrant(t, out).recordPaused()
-	return result{err: c.heldError(ErrTickPaused, t, out.Token), final: true}
+	return result{err: c.takenError(t, out.Token, script.StatePause), final: true}
 }
 
-// start commits a tick and then acquires the run lock. The caller holds the claim lock. If the
-// previous run still holds the run lock, an on-time tick is committed as skipped, and a late tick
-// is left for a retry.
+// start starts an attempt of a scheduled tick. The caller holds the claim lock.
+func (c *Claimer) start(
+	ctx context.Context, t Tick, out quorum.Outcome, ttl time.Duration, onTime bool,
+) (r result) {
+	if c.WaitForRun && t.Retry.Number == 0 {
+		r = c.lockThenCommit(ctx, t, out, ttl, c.startState(t), ErrTickWaits)
+	} else {
+		r = c.commitThenLock(ctx, t, out, ttl, onTime)
+	}
+	if r.grant != nil {
+		r.grant.Repeatable = c.MaxAttempts > 1
+	}
+	return r
+}
+
+// commitThenLock commits a tick and then acquires the run lock. If the previous run still holds
+// that lock, an on-time tick is committed as skipped, and a late tick is left for a retry.
 //
 // The order matters. With the run lock first, a replica that died before its commit would leave a
 // run lock behind, and the next replica would skip the tick.
-func (c *Claimer) start(
+func (c *Claimer) commitThenLock(
 	ctx context.Context, t Tick, out quorum.Outcome, ttl time.Duration, onTime bool,
 ) result {
-	if c.WaitForRun && t.Retry.Number == 0 {
-		return c.startOrWait(ctx, t, out, ttl)
-	}
 	if err := c.commit(ctx, t, out, ttl, c.startState(t)); err != nil {
 		return result{err: err}
 	}
@@ -88,7 +97,7 @@ func (c *Claimer) start(
 	switch {
 	case err == nil:
 		g := newGrant(t, out)
-		g.Lock, g.Repeatable = lock, c.MaxAttempts > 1
+		g.Lock = lock
 		return result{grant: g}
 	case overlaps && onTime:
 		if err := c.commit(ctx, t, out, ttl, script.StateSkip); err != nil {
@@ -102,6 +111,34 @@ func (c *Claimer) start(
 	}
 	c.Abandoned.add(out.Token, t) // the tick is committed, so only this replica can retry it
 	return c.notStarted(t, err)
+}
+
+// lockThenCommit acquires the run lock and then commits the given state. If another run holds that
+// lock, it writes nothing, and its error has the kind onOverlap.
+//
+// This order is for a run that may wait, because no other replica could start one that has a
+// record. A run lock that a dead replica leaves behind only delays such a run.
+func (c *Claimer) lockThenCommit(
+	ctx context.Context, t Tick, out quorum.Outcome, ttl time.Duration, state string, onOverlap error,
+) result {
+	lock, overlaps, err := c.acquireRunLock(ctx, out, ttl)
+	switch {
+	case overlaps:
+		return result{final: true, err: &Error{Kind: onOverlap, Job: c.Job, At: t.At,
+			Detail: "a run is in progress", Cause: err}}
+	case err != nil:
+		return c.notStarted(t, err)
+	}
+	ctx = context.WithoutCancel(ctx) // to other clients, a commit means that the run has begun
+	if err := c.commit(ctx, t, out, ttl, state); err != nil {
+		if lock != nil {
+			_ = lock.Unlock(ctx) // if this fails, the release continues in the background
+		}
+		return result{err: err}
+	}
+	g := newGrant(t, out)
+	g.Lock = lock
+	return result{grant: g}
 }
 
 // notStarted returns the result of a claim that was won but could not get the run lock.
@@ -144,7 +181,7 @@ func (c *Claimer) acquireRunLock(
 			if errors.Is(err, redlock.ErrClosed) {
 				failure.Err = quorum.ErrStopped
 			}
-			return nil, false, c.Access.NoQuorum("tick", c.Job, failure)
+			return nil, false, c.Access.Error("tick", c.Job, failure)
 		}
 	}
 	if err := c.checkNotOvertaken(ctx, out, ttl); err != nil {
@@ -183,7 +220,7 @@ func (c *Claimer) checkNotOvertaken(
 		return nil
 	}
 	return fmt.Errorf("this replica stalled, and a later run may have started in the meantime: %w",
-		c.Access.NoQuorum("tick", c.Job, found))
+		c.Access.Error("tick", c.Job, found))
 }
 
 // commit writes the tick record. It returns an error unless a majority has confirmed the write.
@@ -233,40 +270,3 @@ func (c *Claimer) commitNodes(t Tick, out quorum.Outcome) vote.Set {
 // IsAbandoned reports whether an owner token belongs to a claim of this replica that may have
 // committed a tick but never started it.
 func (c *Claimer) IsAbandoned(token string) bool { return c.Abandoned.has(token) }
-
-// Abandoned holds the owner tokens of claims that did not start their tick, although their commit
-// may have succeeded. This replica ignores tick records with those tokens. Otherwise no replica
-// would run a tick whose commit succeeded but whose replies were lost.
-//
-// All Claimers of a Scheduler or Locker share one, so that it outlives a job that is removed and
-// added again. The zero value is empty.
-type Abandoned struct {
-	mu      sync.Mutex // guards the fields below
-	expires map[string]time.Time
-	swept   time.Time // when expired tokens were last dropped
-}
-
-// abandonedTTL is how long after Grace a token is kept. A scan reaches the tick well before that.
-const abandonedTTL = 10 * time.Minute
-
-// add stores the token of a claim for t, and drops expired tokens at most once a minute.
-func (a *Abandoned) add(token string, t Tick) {
-	now := time.Now()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.expires == nil {
-		a.expires = make(map[string]time.Time)
-	}
-	if now.Sub(a.swept) >= time.Minute {
-		a.swept = now
-		maps.DeleteFunc(a.expires, func(_ string, expiry time.Time) bool { return expiry.Before(now) })
-	}
-	a.expires[token] = now.Add(t.Grace + abandonedTTL)
-}
-
-func (a *Abandoned) has(token string) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	_, ok := a.expires[token]
-	return ok
-}

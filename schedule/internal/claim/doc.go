@@ -19,7 +19,8 @@
 // There are two locks because a claim is short and a run is long. The claim lock orders commits,
 // and the run lock keeps runs apart. The run lock comes after the commit, so that a replica that
 // dies before its commit leaves no run lock behind. The tick record outlives both locks.
-// With [Claimer.WaitForRun], steps 3 and 4 change places, so that a tick that waits has no record.
+// That sequence is commitThenLock. The only other one is lockThenCommit, for requests and under
+// [Claimer.WaitForRun]: steps 3 and 4 change places, so that a run that waits has no record.
 //
 // # Kinds of claim
 //

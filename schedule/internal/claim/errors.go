@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // The reasons why a claim fails. Package schedule exports and documents them.
@@ -18,6 +20,10 @@ var (
 	ErrTickTooEarly  = errors.New("schedule: tick too early")
 	ErrTickTooLate   = errors.New("schedule: tick too late")
 )
+
+// ErrTickWaits means that the tick has met the run lock under Claimer.WaitForRun. It has no record,
+// and a late claim will start it or skip it.
+var ErrTickWaits = errors.New("schedule: tick waits")
 
 // TimeLayout is the format of a scheduled time, in UTC, in error messages.
 const TimeLayout = "2006-01-02T15:04:05.000Z"
@@ -51,19 +57,28 @@ func (e *Error) Unwrap() []error {
 	return []error{e.Kind, e.Cause}
 }
 
-// RoundError returns an Error of the given kind whose cause is the outcome of a round.
+// RoundError returns an Error of the given kind for a claim that has not decided its tick, whether
+// or not it won the claim lock.
 func (c *Claimer) RoundError(kind error, t Tick, out quorum.Outcome, detail string) error {
-	return &Error{Kind: kind, Job: c.Job, At: t.At, Detail: detail,
-		Cause: c.Access.Error("tick", c.Job, out)}
+	return c.NoQuorumError(kind, t, bridge.FailureOf(out), detail)
 }
 
 // NoQuorumError returns an Error of the given kind for a step that did not get a majority.
 func (c *Claimer) NoQuorumError(kind error, t Tick, f bridge.Failure, detail string) error {
 	return &Error{Kind: kind, Job: c.Job, At: t.At, Detail: detail,
-		Cause: c.Access.NoQuorum("tick", c.Job, f)}
+		Cause: c.Access.Error("tick", c.Job, f)}
 }
 
-// heldError returns an Error of the given kind for a tick that the given owner token has committed.
-func (c *Claimer) heldError(kind error, t Tick, owner string) error {
-	return &Error{Kind: kind, Job: c.Job, At: t.At, Cause: c.Access.Held("tick", c.Job, owner)}
+// takenError returns the error for a tick that the given owner token has committed with the given
+// state. errs are those of the nodes that did not vote.
+func (c *Claimer) takenError(t Tick, owner, state string, errs ...quorum.NodeErr) *Error {
+	e := &Error{Kind: ErrTickTaken, Job: c.Job, At: t.At, Cause: c.Access.Error("tick", c.Job,
+		bridge.Failure{Kind: redlock.ErrHeld, Holder: owner, Errs: errs})}
+	switch state {
+	case script.StatePause:
+		e.Kind = ErrTickPaused
+	case script.StateSkip:
+		e.Detail = "skipped: " + OverlapDetail
+	}
+	return e
 }

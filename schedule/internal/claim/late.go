@@ -75,6 +75,25 @@ func (l *LateClaim) ClosePaused(ctx context.Context, ticks []Tick) bool {
 	return true
 }
 
+// CloseSkipped commits ticks, oldest first, as skipped. It reports whether a majority confirmed. If
+// so, it first calls skipped for each tick, with an error that matches ErrTickOverlap.
+func (l *LateClaim) CloseSkipped(
+	ctx context.Context, ticks []Tick, skipped func(at time.Time, err error),
+) bool {
+	if !l.close(ctx, ticks, script.StateSkip) {
+		return false
+	}
+	for _, t := range ticks[max(0, len(ticks)-ledger.MaxTicks):] {
+		newGrant(t, l.out).RecordResult(script.OutcomeSkip, t.At.UTC(), 0, nil)
+	}
+	for _, t := range ticks {
+		skipped(t.At, &Error{Kind: ErrTickOverlap, Job: l.claimer.Job, At: t.At,
+			Detail: "it waited for a run until the next tick was due",
+			Cause:  l.claimer.takenError(t, l.out.Token, script.StateSkip).Cause})
+	}
+	return true
+}
+
 // close records that no replica will run the ticks. It sends only as many as a node keeps. Storing
 // those makes the node drop all earlier ticks, which closes them too.
 func (l *LateClaim) close(ctx context.Context, ticks []Tick, state string) bool {

@@ -128,44 +128,22 @@ func (c *Claimer) startRequest(
 	case out.Err != nil:
 		return result{err: c.RoundError(ErrTickUndecided, t, out, ""), final: true}
 	case d.Verdict == ledger.RequestTaken, d.Verdict == ledger.RequestSuperseded:
-		return result{final: true, err: c.heldError(ErrTickTaken, t, d.Owner)}
+		return result{final: true, err: c.takenError(t, d.Owner, "")}
 	case out.Verdict != vote.Won, d.Verdict != ledger.RequestFree:
-		out.Verdict = vote.NoQuorum
 		return result{err: c.RoundError(ErrTickUndecided, t, out, ""),
 			wait: min(out.Early, runLockInterval)}
 	}
 	t.commitTo, t.deadline = d.Nodes, req.Expires
-	return c.lockAndCommit(ctx, req, t, out)
-}
-
-// lockAndCommit acquires the run lock and then commits the request. A tick uses the opposite order,
-// but a request that must wait for the run lock must not have replaced a record.
-func (c *Claimer) lockAndCommit(
-	ctx context.Context, req script.Control, t Tick, out quorum.Outcome,
-) result {
-	lock, overlaps, err := c.acquireRunLock(ctx, out, c.requestTTL())
-	switch {
-	case overlaps:
-		return result{final: true, err: &Error{Kind: ErrTickOverlap, Job: c.Job, At: t.At,
-			Detail: "a run is in progress", Cause: err}}
-	case err != nil:
-		return c.notStarted(t, err)
-	}
 	state := script.StateRun // never StateTry: a request gets one attempt
-	if lock != nil && t.Recorder.KeepsResults() {
+	if !c.AllowOverlap && t.Recorder.KeepsResults() {
 		state = script.StateOnce
 	}
-	ctx = context.WithoutCancel(ctx) // a commit tells the caller that the run has begun
-	if err := c.commit(ctx, t, out, c.requestTTL(), state); err != nil {
-		if lock != nil {
-			_ = lock.Unlock(ctx) // if this fails, the release continues in the background
-		}
-		return result{err: err}
+	r := c.lockThenCommit(ctx, t, out, c.requestTTL(), state, ErrTickOverlap)
+	if g := r.grant; g != nil {
+		g.Attempt = req.Attempt
+		g.Manual, g.Rerun = req.Kind == script.ControlRun, req.Kind == script.ControlRerun
 	}
-	g := newGrant(t, out)
-	g.Lock, g.Attempt = lock, req.Attempt
-	g.Manual, g.Rerun = req.Kind == script.ControlRun, req.Kind == script.ControlRerun
-	return result{grant: g}
+	return r
 }
 
 // nodeTime returns the median clock of the nodes that answered a claim, or the zero time. Of two

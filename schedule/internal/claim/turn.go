@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/quorumlock/quorumlock/quorum"
-	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/roster"
 )
 
@@ -30,5 +28,5 @@ func (c *Claimer) sightingError(t Tick, seen roster.Sighting) error {
 	if seen.Owner == "" || c.IsAbandoned(seen.Owner) {
 		return nil
 	}
-	return c.takenError(t, quorum.Outcome{Verdict: vote.Held, Holder: seen.Owner}, seen.State)
+	return c.takenError(t, seen.Owner, seen.State)
 }
