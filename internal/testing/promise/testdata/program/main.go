@@ -74,6 +74,9 @@ func leave(ctx context.Context, addrs []string) (*Record, error) {
 		return nil, err
 	}
 	r := &Record{Tokens: map[string]uint64{}}
+	if err := leaveRows(ctx, client); err != nil {
+		return nil, err
+	}
 	if err := leaveTicks(ctx, client, r); err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"slices"
 	"testing"
 
@@ -58,14 +57,8 @@ func (s *stored) wantPaused(ctx context.Context, t *testing.T, client *redlock.C
 	must(t, err)
 	scheduler.Start()
 	await := func(fate schedule.Fate) error {
-		return retry(ctx, func() error {
-			history, err := schedule.ReadHistory(ctx, client, pausedJob)
-			if !slices.ContainsFunc(history.Ticks, func(r schedule.TickRecord) bool {
-				return r.Fate == fate && r.Tick.At.After(s.Tick)
-			}) {
-				return fmt.Errorf("got %v, %v; want a new tick that is %v", history.Ticks, err, fate)
-			}
-			return nil
+		return awaitTick(ctx, client, pausedJob, func(r schedule.TickRecord) bool {
+			return r.Fate == fate && r.Tick.At.After(s.Tick)
 		})
 	}
 	must(t, await(schedule.FatePaused))
@@ -85,5 +78,7 @@ func sameTick(a, b schedule.TickRecord) bool {
 	return a.Tick.Job == b.Tick.Job && a.Tick.At.Equal(b.Tick.At) && a.Tick.Token == b.Tick.Token &&
 		a.Tick.Attempt == b.Tick.Attempt && a.Tick.Missed == b.Tick.Missed && a.Fate == b.Fate &&
 		a.Replica == b.Replica && a.Began.Equal(b.Began) && a.Took == b.Took && a.Err == b.Err &&
-		a.Tick.Manual == b.Tick.Manual && a.Tick.Rerun == b.Tick.Rerun
+		a.Tick.Manual == b.Tick.Manual && a.Tick.Rerun == b.Tick.Rerun &&
+		a.FailedCalls == b.FailedCalls && a.NextRetry.Equal(b.NextRetry) && a.Waiting == b.Waiting &&
+		a.WaitsForRun == b.WaitsForRun && a.DroppedBy == b.DroppedBy
 }

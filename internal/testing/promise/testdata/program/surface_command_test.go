@@ -108,6 +108,7 @@ func TestSurfaceOfTheCommand(t *testing.T) {
 	all.observeActions("report", tick)
 	stop()
 	all.run("forget", "forget", "report")
+	all.observeRows(client)
 	up := shell{t, addrs[:3]}
 	up.run("lists, another list", "lists")
 	up.run("lists, a plan", "lists", "-to", strings.Join(addrs[:1], ","))
@@ -149,6 +150,25 @@ func (s shell) observeActions(job, tick string) {
 	s.run("run, a run is in progress", "run", job)
 	s.run("cancel", "cancel", job)
 	s.run("version", "version")
+}
+
+// observeRows shows a run that retries, and ticks that wait or were dropped.
+func (s shell) observeRows(client *redlock.Client) {
+	ctx, cancel := context.WithTimeout(s.Context(), 2*time.Minute)
+	defer cancel()
+	scheduler, err := startRows(ctx, client, "*/10 * * * * *")
+	must(s.T, err)
+	for range 3 { // for a moment after each tick is due, none waits
+		s.run("history, a tick waits for a run", "history", "queued")
+	}
+	s.run("history, retrying", "history", "retrying")
+	s.run("history, ticks wait for catch-up", "history", "backlog")
+	s.run("drop", "drop", "backlog")
+	must(s.T, awaitTick(ctx, client, "backlog", isDropped))
+	s.run("history, dropped", "history", "backlog")
+	s.run("refresh", "refresh")
+	cancel()
+	_ = scheduler.Shutdown(ctx) // cancels the runs that block
 }
 
 // failOnce runs a job until its newest tick is recorded as failed. It returns the tick's time, and

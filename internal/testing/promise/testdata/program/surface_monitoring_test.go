@@ -57,7 +57,8 @@ func TestSurfaceOfMonitoring(t *testing.T) {
 
 // deploy starts a scheduler and lets it run for a few minutes.
 func deploy(t *testing.T, c *redlock.Client, otel *otelquorumlock.Telemetry) *schedule.Scheduler {
-	scheduler, err := schedule.New(c, schedule.WithObserver(otel.Ticks()))
+	scheduler, err := schedule.New(c, schedule.WithObserver(otel.Ticks()),
+		schedule.WithConcurrency(10), sourceOf(schedule.Job{Name: "invalid"}))
 	must(t, err)
 	for name, run := range map[string]func(context.Context, schedule.Tick) error{
 		"mails":  func(context.Context, schedule.Tick) error { return nil },
@@ -117,6 +118,7 @@ func observeControls(s *schedule.Scheduler) {
 	failed := time.Now().UTC().Truncate(time.Minute).Format(time.RFC3339)
 	for _, form := range []string{
 		"do=resume", "do=rerun&at=" + failed, "do=cancel", "do=pause&reason=audit", "do=other",
+		"do=drop",
 	} {
 		observe("route POST /?job=report with %s: %d", form, request(page, "POST /?job=report", form).Code)
 		synctest.Wait()
