@@ -13,8 +13,8 @@ help: ## list the targets
 demo: ## three replicas and five embedded nodes under faults; needs only Go (ARGS="-manual -for 5m")
 	@go run ./docs/demo $(ARGS)
 
-test: ## install what the tests need, then run them with the race detector
-	@.ci/test
+test: ## the quick tests, or all with the race detector; installs what they need (SUITE=quick|all)
+	@.ci/test $(call suite,quick all)
 
 check: ## linters, or test coverage (SUITE=lint|cover)
 	@.ci/check-$(call suite,lint cover)

@@ -42,8 +42,10 @@ func TestMakeTestPrintsAFailureLast(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(bin, "go"), []byte(fakeGo), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for _, failing := range []string{"-race -p", "-run ^(Test", "40m -cpu 1", "-race -cpu 1"} {
-		cmd := exec.CommandContext(t.Context(), "bash", "../../../.ci/test")
+	for failing, suite := range map[string]string{
+		"-short -p": "quick", "-race -p": "all", "40m -p": "all", "40m -cpu 1": "all", "-race -cpu 1": "all",
+	} {
+		cmd := exec.CommandContext(t.Context(), "bash", "../../../.ci/test", suite)
 		// The script finds a server and a compiler, so it installs nothing.
 		cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "FAILING="+failing,
 			"QUORUMLOCK_REDIS_SERVER=true", "CC=true", "CI=")

@@ -1,13 +1,17 @@
-// Package long marks the tests that -short skips or shrinks. Most of them cover hours or days of
-// virtual time, which is slow under the race detector.
+// Package long marks the tests that -short skips or shrinks: those that cover hours or days of
+// virtual time, and those that start other processes.
 //
-// "make test" runs all tests with -race and -short. Then it runs the test functions that call this
-// package again, at full size and without the race detector.
+// "make test" runs all tests with -short. "make test SUITE=all" runs them at full size, and again
+// with -short, the race detector and other processes.
 package long
 
-import "testing"
+import (
+	"os"
+	"strings"
+	"testing"
+)
 
-// Test skips the calling test under -short. Call it from the test function itself.
+// Test skips the calling test under -short.
 func Test(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
@@ -15,10 +19,20 @@ func Test(t *testing.T) {
 	}
 }
 
-// Size returns full, or short under -short. Call it from the test function itself.
+// Size returns full, or short under -short.
 func Size[T any](full, short T) T {
 	if testing.Short() {
 		return short
 	}
 	return full
+}
+
+// Processes marks a test that starts servers or builds programs. -short skips the test, unless its
+// name starts with TestSmoke, or the environment has QUORUMLOCK_PROCESSES=1.
+func Processes(tb testing.TB) {
+	tb.Helper()
+	if testing.Short() && os.Getenv("QUORUMLOCK_PROCESSES") != "1" &&
+		!strings.HasPrefix(tb.Name(), "TestSmoke") {
+		tb.Skip("starts other processes; run it without -short, or with QUORUMLOCK_PROCESSES=1")
+	}
 }

@@ -29,7 +29,7 @@ func TestMiniredis(t *testing.T) {
 	Run(t, startMiniredis)
 }
 
-func TestRedis(t *testing.T) {
+func TestSmokeRedis(t *testing.T) {
 	t.Parallel()
 	Run(t, startRedis(t))
 }

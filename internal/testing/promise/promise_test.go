@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
@@ -39,6 +40,7 @@ func releases(t *testing.T) []string {
 
 func TestReleasedAPIIsUnchanged(t *testing.T) {
 	t.Parallel()
+	long.Processes(t)
 	dir := t.TempDir()
 	if err := NewUserModule(dir, checkout(t), "."); err != nil {
 		t.Fatal(err)
@@ -56,6 +58,7 @@ func TestReleasedAPIIsUnchanged(t *testing.T) {
 
 func TestReleasedSurfaceIsUnchanged(t *testing.T) {
 	t.Parallel()
+	long.Processes(t)
 	p, err := build()
 	if err != nil {
 		t.Fatal(err)
@@ -136,6 +139,7 @@ func TestMain(m *testing.M) {
 
 func TestUserProgramCompilesAndWorks(t *testing.T) {
 	t.Parallel()
+	long.Processes(t)
 	p, err := build()
 	if err != nil {
 		t.Fatal(err)
@@ -147,6 +151,7 @@ func TestUserProgramCompilesAndWorks(t *testing.T) {
 // no key has expired.
 func TestReleasedDataIsUsable(t *testing.T) {
 	t.Parallel()
+	long.Processes(t)
 	p, err := build()
 	if err != nil {
 		t.Fatal(err)

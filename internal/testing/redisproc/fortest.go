@@ -5,15 +5,17 @@ import (
 	"os"
 	"testing"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	_ "github.com/quorumlock/quorumlock/internal/testing/quiet" // disables the go-redis log
 )
 
 // ForTest is like Start, but fails the test on an error and closes the nodes when the test ends. If
 // the test failed, it prints the nodes' logs. It skips the test if redis-server, or the compiler
 // that WithClock needs, is missing. With CI=true in the environment it fails the test instead,
-// because a skip would go unnoticed there.
+// because a skip would go unnoticed there. For -short, see long.Processes.
 func ForTest(tb testing.TB, count int, opts ...Option) Nodes {
 	tb.Helper()
+	long.Processes(tb)
 	nodes, err := Start(tb.Context(), count, opts...)
 	adopt(tb, nodes, err)
 	return nodes
@@ -22,6 +24,7 @@ func ForTest(tb testing.TB, count int, opts ...Option) Nodes {
 // ClusterForTest is to StartCluster what ForTest is to Start.
 func ClusterForTest(tb testing.TB, primaries, replicas int, opts ...Option) *Cluster {
 	tb.Helper()
+	long.Processes(tb)
 	c, err := StartCluster(tb.Context(), primaries, replicas, opts...)
 	if err != nil {
 		adopt(tb, nil, err)
@@ -53,9 +56,10 @@ func adopt(tb testing.TB, nodes Nodes, err error) {
 }
 
 // Require skips a test if there is no redis-server. With CI=true or QUORUMLOCK_REQUIRE_REDIS=1 in
-// the environment it fails the test instead.
+// the environment it fails the test instead. For -short, see long.Processes.
 func Require(tb testing.TB) {
 	tb.Helper()
+	long.Processes(tb)
 	if _, err := Find(); err != nil {
 		skip(tb, err)
 	}
