@@ -17,6 +17,7 @@ type verdict struct {
 	jobs        []jobVerdict
 	violations  []string // broken guarantees
 	omitted     []string // faults that the demo could not inject, and why
+	slow        []fault  // when the machine was slow
 	badTokens   int      // fencing tokens that did not grow
 }
 
@@ -35,7 +36,7 @@ func (v verdict) ok() bool { return len(v.violations) == 0 }
 // check compares the recorded runs with the ticks that were due. It uses the reports of the
 // schedulers only to find out why a tick did not run.
 func check(jobs []job, from, until time.Time, records []entry, faults []fault) verdict {
-	v := verdict{from: from, until: until}
+	v := verdict{from: from, until: until, slow: slowPeriods(records, faults)}
 	for _, job := range jobs {
 		v.checkJob(job.name, job.every, from, until, records, faults)
 	}
@@ -117,6 +118,7 @@ const (
 	reasonPaused    = "the job was paused"
 	reasonFailed    = "winner failed after commit"
 	reasonUndecided = "undecided until Grace"
+	reasonSlow      = "the machine was too slow"
 )
 
 // unlockDelay is how long a run's lock may outlast the run.
@@ -161,6 +163,8 @@ func (v *verdict) miss(j *jobVerdict, at time.Time, refusals []entry, busy bool,
 		j.missed[reasonFailed+" ("+hit+")"]++
 	case reasons["undecided"] && hit != "":
 		j.missed[reasonUndecided+" ("+hit+")"]++
+	case faultAt(v.slow, at) != "":
+		j.missed[reasonSlow]++
 	default:
 		j.unexplained++
 		v.violations = append(v.violations, fmt.Sprintf("%q at %s did not run; replicas said: %s",
@@ -242,6 +246,10 @@ func (v verdict) print(out io.Writer) {
 	}
 	if slices.ContainsFunc(v.jobs, func(j jobVerdict) bool { return j.cut > 0 }) {
 		fmt.Fprintf(out, "  The lock of a killed or frozen run expires within %v.\n", ttl)
+	}
+	if slices.ContainsFunc(v.jobs, func(j jobVerdict) bool { return j.missed[reasonSlow] > 0 }) {
+		fmt.Fprintf(out, "  This machine is slow: replicas or nodes were over %v late %d times.\n",
+			slowProbe, len(v.slow))
 	}
 	for _, o := range v.omitted {
 		fmt.Fprintln(out, "  not shown:", o)

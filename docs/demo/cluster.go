@@ -96,7 +96,11 @@ func (s *cluster) addRecord(r *replica, rec record) {
 
 // awaitReady waits until count replicas have added their jobs.
 func (s *cluster) awaitReady(ctx context.Context, count int) error {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	timeout := 30 * time.Second
+	if s.nodes != nil { // embedded nodes are up, so only a slow machine delays the start
+		timeout = 5 * time.Minute
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()

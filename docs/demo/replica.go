@@ -53,7 +53,7 @@ var jobs = []job{
 // A record is one line of a replica's output. Runs write their records straight to the pipe, so no
 // record is lost when the process is killed.
 type record struct {
-	Kind  string `json:"k"` // "page", "ready", "run", "done", "won", "no"
+	Kind  string `json:"k"` // "page", "ready", "run", "done", "won", "no", "slow"
 	Job   string `json:"j,omitempty"`
 	At    int64  `json:"t,omitempty"` // ms
 	Token uint64 `json:"f,omitempty"`
@@ -129,6 +129,7 @@ func serve(ctx context.Context, name, table string, addrs []string, skew time.Du
 	defer page.Close()
 	s.Start()
 	d.write(record{Kind: "page", Page: page.Addr})
+	go probe(ctx, client, d)
 	// Add the jobs only after the new nodes vote, or the most frequent job would miss a tick.
 	if err = awaitNodes(ctx, client, name); err == nil {
 		err = addJobs(s, d)
@@ -193,7 +194,8 @@ func awaitNodes(ctx context.Context, client *redlock.Client, name string) error 
 	if err != nil {
 		return err
 	}
-	return lock.Unlock(ctx)
+	_ = lock.Unlock(ctx) // can time out on a slow machine, and no other replica needs this lock
+	return nil
 }
 
 // work returns a job function that records its run with the fencing token, and then waits between

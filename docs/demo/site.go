@@ -57,17 +57,17 @@ func site(s *cluster, b *buttons, manual bool) http.Handler {
 // A balancer sends a request to the first replica that answers it. So the page keeps its address
 // while the replicas that serve it are killed and frozen.
 type balancer struct {
-	cluster        *cluster
-	reads, actions http.RoundTripper
+	cluster     *cluster
+	short, long http.RoundTripper // by their timeouts
 }
 
 func newBalancer(s *cluster) http.Handler {
 	return &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) { r.Out.URL.Scheme = "http" },
 		Transport: balancer{cluster: s,
-			reads: &http.Transport{ResponseHeaderTimeout: 2 * time.Second},
+			short: &http.Transport{ResponseHeaderTimeout: 2 * time.Second},
 			// An action can take 20 s. On a new connection, a dead replica fails before it is sent.
-			actions: &http.Transport{ResponseHeaderTimeout: 25 * time.Second, DisableKeepAlives: true},
+			long: &http.Transport{ResponseHeaderTimeout: 25 * time.Second, DisableKeepAlives: true},
 		},
 		ErrorLog: log.New(io.Discard, "", 0), // a log line would garble the terminal display
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
@@ -82,11 +82,12 @@ func newBalancer(s *cluster) http.Handler {
 // RoundTrip implements http.RoundTripper. It never repeats an action that a replica may have
 // received.
 func (b balancer) RoundTrip(request *http.Request) (*http.Response, error) {
-	transport, isAction := b.reads, request.Method == http.MethodPost
-	if isAction {
-		transport = b.actions
-	}
-	for _, addr := range b.cluster.pages() {
+	pages, isAction := b.cluster.pages(), request.Method == http.MethodPost
+	for i, addr := range pages {
+		transport := b.short
+		if isAction || i == len(pages)-1 { // giving up early helps only if another replica is next
+			transport = b.long
+		}
 		try := request.Clone(request.Context())
 		try.URL.Host = addr
 		if try.Body != nil {

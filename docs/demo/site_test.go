@@ -8,10 +8,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 )
 
 // manualDemo starts a demo with buttons, one node and the named replicas.
 func manualDemo(t *testing.T, replicas ...string) (*cluster, *buttons, http.Handler) {
+	if len(replicas) > 0 {
+		long.Processes(t)
+	}
 	s, err := newCluster(options{nodes: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -55,16 +60,27 @@ func TestThePageOutlivesAReplica(t *testing.T) {
 	}
 	<-first.gone
 	s.setState(first, "running") // as in the moment before its death is noticed
-	for deadline := time.After(time.Minute); ; {
+	awaitPage(t, s, site, "the jobs and the node, and that accepts a pause", func(got string) bool {
+		return strings.Contains(got, jobs[five].name) && strings.Contains(got, s.addrs[0]) &&
+			pause(site, jobs[five].name) == http.StatusSeeOther
+	})
+}
+
+// awaitPage polls the page until it matches. A starved demo really misses ticks, and its page says
+// so. The timeout therefore counts from the last delay that the replicas measured.
+func awaitPage(t *testing.T, s *cluster, site http.Handler, want string, match func(string) bool) {
+	t.Helper()
+	for began := time.Now(); ; time.Sleep(250 * time.Millisecond) {
 		got := ask(site, "GET", "/jobs/").Body.String()
-		if strings.Contains(got, jobs[five].name) && strings.Contains(got, s.addrs[0]) &&
-			pause(site, jobs[five].name) == http.StatusSeeOther {
+		if match(got) {
 			return
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-deadline:
-			t.Fatalf("want a page with the jobs and the node that accepts a pause, got %s", got)
+		since := began
+		if slow := s.verdict().slow; len(slow) > 0 {
+			since = slow[len(slow)-1].to
+		}
+		if min(time.Since(since), time.Since(began)) > time.Minute || time.Since(began) > 8*time.Minute {
+			t.Fatalf("want a page with %s, got warnings %q in\n%s", want, warning.FindAllString(got, -1), got)
 		}
 	}
 }
@@ -78,20 +94,12 @@ var warning = regexp.MustCompile(
 // the demo's setup causes would persist.
 func TestThePageOfAHealthyDemoHasNoWarning(t *testing.T) {
 	t.Parallel()
-	_, _, site := manualDemo(t, "web-1")
+	s, _, site := manualDemo(t, "web-1")
 	healthy := fmt.Sprintf("All %d jobs are on time", len(jobs))
-	for deadline := time.After(time.Minute); ; {
-		got := ask(site, "GET", "/jobs/").Body.String()
-		if strings.Contains(got, healthy) && !warning.MatchString(got) &&
-			!strings.Contains(got, "guard") {
-			return
-		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-deadline:
-			t.Fatalf("want %q and no warning, got %q in\n%s", healthy, warning.FindAllString(got, -1), got)
-		}
-	}
+	awaitPage(t, s, site, healthy+" and no warning", func(got string) bool {
+		return strings.Contains(got, healthy) && !warning.MatchString(got) &&
+			!strings.Contains(got, "guard")
+	})
 }
 
 func TestWithoutReplicasThePageReloads(t *testing.T) {

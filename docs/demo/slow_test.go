@@ -1,0 +1,34 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestASlowMachineExplainsAMissButNoSecondRun(t *testing.T) {
+	t.Parallel()
+	at := time.Unix(1_800_000_000, 0)
+	slow := func(from time.Time) entry {
+		return entry{record: record{Kind: "slow", At: from.UnixMilli(), Late: 1e6}, replica: "web-1"}
+	}
+	run := entry{record: record{Kind: "run", Job: jobs[0].name, At: at.UnixMilli()}}
+	freeze := fault{kind: "freeze", target: "web-1", from: at, to: at.Add(time.Second)}
+	for name, c := range map[string]struct {
+		records []entry
+		faults  []fault
+		ok      bool
+	}{
+		"slow at the tick":     {[]entry{slow(at)}, nil, true},
+		"slow a minute before": {[]entry{slow(at.Add(-time.Minute))}, nil, false},
+		"frozen, not slow":     {[]entry{slow(at)}, []fault{freeze}, false},
+		"slow, and two runs":   {[]entry{slow(at), run, run}, nil, false},
+	} {
+		v := check(jobs[:1], at, at.Add(time.Second), c.records, c.faults)
+		var out strings.Builder
+		v.print(&out)
+		if v.ok() != c.ok || c.ok && !strings.Contains(out.String(), "This machine is slow") {
+			t.Errorf("%s: got ok %v, want %v:\n%s", name, v.ok(), c.ok, &out)
+		}
+	}
+}
