@@ -44,9 +44,9 @@ func Start(ctx context.Context, count int, opts ...Option) (*Cluster, error) {
 }
 
 // ForTest is like Start, but the nodes stop when the test ends, and their logs are printed if it
-// failed. Nodes without options may be flushed and reused by later tests; closeAll removes them at
-// the end. Without a container engine the test is skipped. With CI=true it fails instead, because a
-// skipped test would go unnoticed there.
+// failed. Nodes without options may be flushed and reused by later tests, and only this package's
+// own TestMain removes those. Without a container engine the test is skipped. With CI=true it fails
+// instead, because a skipped test would go unnoticed there.
 func ForTest(tb testing.TB, count int, opts ...Option) *Cluster {
 	tb.Helper()
 	c := &Cluster{}

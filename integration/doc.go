@@ -10,7 +10,10 @@
 // the GitHub issue of another project that a test reproduces.
 //
 // Containers listen only on 127.0.0.1, on ports that the engine chooses. The tests remove their
-// containers. If a run is killed, .ci/containers removes the rest.
+// containers. If a run is killed, "make integration" removes the rest.
+//
+// These helpers need a checkout of this repository. To test your own service in containers, copy
+// the package example.
 //
 // This is a separate module, so that users of redlock do not get its dependencies. "make
 // integration" runs the tests and needs a container engine. The module also has the commands soak,

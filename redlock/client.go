@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/notify"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
@@ -64,6 +65,9 @@ func New(cfg Config) (*Client, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, fmt.Errorf("redlock.New: %w", err)
+	}
+	if bridge.Unguarded.Load() > 0 && cfg.joining == 0 {
+		cfg.DisableRestartGuard = true
 	}
 	nodes, err := cfg.nodes()
 	if err != nil {

@@ -25,6 +25,7 @@
 // The nodes implement only this library's scripts and no other Redis command. Use this package to
 // test what your code does when it waits for, wins and loses a lock, not to test against Redis.
 // Package schedule also works on these nodes, including histories and actions such as Pause.
+// For tests on a real Redis, see [DisableRestartGuard].
 //
 // Passing a node index or a client that does not exist fails the test, because the call would test
 // nothing. If Start was given no t, Close returns the error instead. Nothing in this package

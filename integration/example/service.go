@@ -1,0 +1,37 @@
+// Package example shows how to test a service on three Redis servers from testcontainers. This file
+// is the service, and knows nothing of tests. Copy service_test.go to test your own.
+package example
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// Serve is one replica of the service. It calls send for each tick that it wins, until ctx ends.
+func Serve(ctx context.Context, addrs []string, send func(at time.Time)) error {
+	client, err := redlock.New(redlock.Config{Addrs: addrs})
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	scheduler, err := schedule.New(client)
+	if err != nil {
+		return err
+	}
+	_, err = scheduler.Add("invoices", gocron.DurationJob(time.Second),
+		func(_ context.Context, tick schedule.Tick) error {
+			send(tick.At)
+			return nil
+		})
+	if err == nil {
+		scheduler.Start()
+		<-ctx.Done()
+	}
+	return errors.Join(err, scheduler.Shutdown(context.Background()))
+}
