@@ -57,6 +57,10 @@ func TestTheReadmeWorksAsTyped(t *testing.T) {
 		p.interrupt(t)
 		p.waitForExit(t, exitTimeout)
 	})
+	t.Run("the elector survives the loss of a node and of its leader", func(t *testing.T) {
+		t.Parallel()
+		runElectors(t, folder, env)
+	})
 	hanging := strings.Replace(program, "return ctx.Err()", "time.Sleep(time.Minute)\n\treturn nil", 1)
 	t.Run("one Ctrl-C stops the program while a job hangs", func(t *testing.T) {
 		t.Parallel()
@@ -76,6 +80,33 @@ func TestTheReadmeWorksAsTyped(t *testing.T) {
 		p.interrupt(t)
 		p.waitForExit(t, killTimeout)
 	})
+}
+
+// runElectors runs two replicas of the program from which the README takes its first block.
+func runElectors(t *testing.T, folder string, env []string) {
+	source, err := os.ReadFile("elector/main.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodes := redisproc.ForTest(t, 3)
+	program := strings.NewReplacer("127.0.0.1:7001", nodes[0].Addr(), "127.0.0.1:7002",
+		nodes[1].Addr(), "127.0.0.1:7003", nodes[2].Addr()).Replace(string(source))
+	leader := start(t, folder, env, program)
+	leader.waitForLine(t, firstRunTimeout, "sending the invoices")
+	standby := start(t, folder, env, program)
+	if err := nodes[0].Kill(); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Kill(-leader.cmd.Process.Pid, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	leader.waitForExit(t, exitTimeout)
+	for len(standby.lines) > 0 { // only a later run counts
+		<-standby.lines
+	}
+	standby.waitForLine(t, firstRunTimeout, "sending the invoices")
+	standby.interrupt(t)
+	standby.waitForExit(t, exitTimeout)
 }
 
 // readReadme returns the commands before and after the program is saved, and the program.

@@ -47,7 +47,7 @@ func withElector(client *redlock.Client) (gocron.Scheduler, *schedule.Elector, e
 	if err != nil {
 		return nil, nil, err
 	}
-	scheduler, err := gocron.NewScheduler(gocron.WithDistributedLocker(elector.AsLocker()))
+	scheduler, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
 	return scheduler, elector, err
 }
 

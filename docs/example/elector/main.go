@@ -1,0 +1,49 @@
+// Command elector is an ordinary gocron program whose job runs on only one replica: the leader that
+// a majority of three Redis servers has elected. Start it several times.
+package main
+
+import (
+	"context"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+func main() {
+	client, err := redlock.New(redlock.Config{
+		Addrs: []string{"127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"},
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+	elector, err := schedule.NewElector(client, "cron")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer elector.Close() // hands over to another replica at once
+	scheduler, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
+	if err != nil {
+		log.Fatal(err)
+	}
+	_, err = scheduler.NewJob(gocron.CronJob("*/2 * * * * *", true),
+		gocron.NewTask(func() { log.Print("sending the invoices") }))
+	if err != nil {
+		log.Fatal(err)
+	}
+	scheduler.Start()
+	log.Print("started")
+
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	<-ctx.Done()
+	if err := scheduler.Shutdown(); err != nil {
+		log.Print(err)
+	}
+}
