@@ -16,7 +16,7 @@ import (
 const calendarNodes = 1
 
 // The test covers the nights in which daylight saving time starts and ends in New York. The table
-// lists gocron's scheduled times in UTC. Two replicas in the same zone must run each of those ticks
+// lists the scheduled times in UTC. Two replicas in the same zone must run each of those ticks
 // once.
 func TestDaylightSaving(t *testing.T) {
 	t.Parallel()
@@ -42,13 +42,13 @@ func TestDaylightSaving(t *testing.T) {
 			func() gocron.JobDefinition { return cron("CRON_TZ=America/New_York 30 1 * * *") }, time.UTC,
 			[]string{"05:30"}, []string{"06:30"}},
 		"cron 02:30": {func() gocron.JobDefinition { return cron("30 2 * * *") }, york,
-			[]string{"07:30"}, nil},
+			[]string{"07:30"}, []string{"07:30"}},
 		"daily 01:30": {func() gocron.JobDefinition { return daily(1, 30) }, york,
 			[]string{"05:30"}, []string{"06:30"}},
 		"daily 02:30": {func() gocron.JobDefinition { return daily(2, 30) }, york,
 			[]string{"07:30"}, []string{"06:30"}},
 		"cron each hour": {func() gocron.JobDefinition { return cron("30 * * * *") }, york,
-			[]string{"04:30", "05:30", "07:30", "08:30"},
+			[]string{"04:30", "05:30", "06:30", "07:30", "08:30"},
 			[]string{"04:30", "05:30", "06:30", "07:30", "08:30"}},
 		"cron each hour, UTC": {func() gocron.JobDefinition { return cron("30 * * * *") }, time.UTC,
 			[]string{"04:30", "05:30", "06:30", "07:30", "08:30"},

@@ -12,7 +12,7 @@ import (
 
 // A gocron option is a function that sets fields of an unexported type. To learn what an option
 // does, we apply it to a zero value and see which fields it has set. The tables below list every
-// field that the options of gocron 2.21 to 2.23 set. An option that sets any other field comes from
+// field that the options of gocron 2.23 set. An option that sets any other field comes from
 // a newer version. Its effect on ticks is unknown, so it is rejected.
 
 // allowed marks a field that an option may set.

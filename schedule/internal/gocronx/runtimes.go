@@ -7,7 +7,7 @@ import (
 
 // gocron does not tell a locker which scheduled time a run is for. It only offers the list of the
 // job's next run times. The first entry is usually the right one, but stale entries stay in the
-// list after a skipped run, after a stop, and when the wall clock and the timers disagree. The
+// list after a run that a limit skipped, and when the wall clock and the timers disagree. The
 // newest entry that is due is always right.
 
 // EarlySlack is how long before its scheduled time a timer may fire.
@@ -17,7 +17,8 @@ const EarlySlack = 30 * time.Millisecond
 // this is too late for all of them.
 const MaxTimes = 1 << 14
 
-// Never means "no more scheduled times". gocron has no way to express that a schedule ends.
+// Never means "no more scheduled times". gocron's own way to say so, the zero time, can make it
+// remove the job: at Start, or when it is late, which also cancels the last tick's context.
 var Never = time.Date(9000, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // RunTimes is a list of a job's scheduled times, split at the current time.
@@ -45,12 +46,11 @@ func FindDue(nextRuns Lister, now time.Time) (RunTimes, error) {
 	}
 }
 
-// Split is FindDue for a list that has already been read. After a job's last time, gocron's list
-// has a zero time and then starts over, so Split ignores everything from the first zero time.
+// Split is FindDue for a list that has already been read. It ignores everything from Never on.
 func Split(times []time.Time, now time.Time) RunTimes {
 	var runTimes RunTimes
 	for i, t := range times {
-		if t.IsZero() || !t.Before(Never) {
+		if !t.Before(Never) {
 			break
 		}
 		runTimes.All = times[:i+1]

@@ -62,10 +62,10 @@ func TestFindDue(t *testing.T) {
 		{"entries out of order", listOf(30, 10, 20), 25, 20, 30},
 		{"the list is empty", listOf(), 20, 0, 0},
 		{"a one-time job", func(n int) ([]time.Time, error) {
-			return at(10, 0, 10, 0, 10, 0, 10, 0)[:n], nil
+			return at(10), nil
 		}, 11, 10, 0},
 		{"a one-time job that is not due yet", func(n int) ([]time.Time, error) {
-			return at(10, 0, 10, 0, 10, 0, 10, 0)[:n], nil
+			return at(10), nil
 		}, 9, 0, 10},
 		{"the schedule ends", func(int) ([]time.Time, error) { return at(10, 20), nil }, 25, 20, 0},
 		{"a calendar that ends", func(int) ([]time.Time, error) {

@@ -74,7 +74,7 @@ func (c cronAdapter) Next(last time.Time) time.Time {
 }
 
 func sameWallClock(a, b time.Time) bool {
-	return a.Format(time.DateTime) == b.Format(time.DateTime)
+	return wallClock(a).Unix() == wallClock(b).Unix()
 }
 
 // GridFloor returns the last multiple of the interval since the epoch that is not after t.

@@ -12,37 +12,31 @@ import (
 // gocron's next time depends on when the scheduler started, so replicas would disagree. A
 // cronCalendar applies these rules to each time independently:
 //
-//   - A time of day that the clocks skip has no tick. With runAfter its tick is later by the size
-//     of the change: 02:30 becomes 03:30.
-//   - A time of day that the clocks repeat has two ticks, unless it is the crontab's only time in
-//     the repeated hour.
-//
-// gocron itself drops the second tick only if the scheduler's location repeats the hour too. That
-// rule still holds for an hourly crontab, which would otherwise get a gap, and with likeGocron.
+//   - A time of day that the clocks skip has its tick later by the size of the change: 02:30 becomes
+//     03:30. It has no tick if the policy says so, or by default if the crontab is hourly.
+//   - A time of day that the clocks repeat has two ticks, unless it is the only time in the repeated
+//     hour of a crontab that is not hourly.
 type cronCalendar struct {
-	wall     gocron.Cron    // the crontab in UTC, as a wall clock without daylight saving
+	wall     *pattern
 	zone     *time.Location // the crontab's zone
-	location *time.Location // Spec.Location
-	runAfter bool           // gocron.DaylightSavingsTimeRunAfterTransition
+	runAfter bool           // a skipped time has a tick
 	from     time.Time      // the earliest time
 
-	likeGocron bool // gocron computes the times itself, in a user's scheduler
+	gocronZone *time.Location // set by likeGocron
 }
 
-// newCronCalendar parses a crontab with or without seconds.
-func newCronCalendar(
-	tab crontab, location *time.Location, now time.Time, bounds Bounds,
-) (c cronCalendar, err error) {
-	const withSeconds = true // the parser then accepts five or six fields
-	c = cronCalendar{wall: gocron.NewDefaultCron(withSeconds), zone: location, location: location,
-		runAfter: bounds.DSTPolicy == gocron.DaylightSavingsTimeRunAfterTransition,
-		from:     bounds.earliest()}
-	if name, ok := tab.zoneName(); ok && name != "Local" {
-		if c.zone, err = time.LoadLocation(name); err != nil {
-			return c, err
-		}
-	}
-	return c, c.wall.IsValid(tab.fields, time.UTC, now)
+func newCronCalendar(wall *pattern, zone *time.Location, bounds Bounds) cronCalendar {
+	return cronCalendar{wall: wall, zone: zone, from: bounds.earliest(),
+		runAfter: bounds.DSTPolicy == gocron.DaylightSavingsTimeRunAfterTransition ||
+			bounds.DSTPolicy == gocron.DaylightSavingsTimeDefault && !wall.isHourly()}
+}
+
+// likeGocron returns the calendar that a user's gocron scheduler in the given location follows by
+// default. That has no tick for a skipped time. It drops a repeated time also of an hourly crontab,
+// but only if the location repeats the hour too.
+func (c cronCalendar) likeGocron(location *time.Location) cronCalendar {
+	c.runAfter, c.gocronZone = false, location
+	return c
 }
 
 // after searches the periods of constant UTC offset in order.
@@ -59,7 +53,7 @@ func (c cronCalendar) after(last time.Time) time.Time {
 		offset, previousOffset := utcOffset(first), utcOffset(start.Add(-1).In(c.zone))
 		next := c.match(last, offset)
 		// The clocks went forward at start. A skipped time is found with the previous offset.
-		if c.runAfter && previousOffset < offset {
+		if c.runAfter && previousOffset < offset && last.Before(start.Add(offset-previousOffset)) {
 			moved := c.match(last, previousOffset)
 			if moved.Before(start.Add(offset-previousOffset)) && moved.Before(next) {
 				next = moved
@@ -79,8 +73,8 @@ func (c cronCalendar) after(last time.Time) time.Time {
 
 // match returns the crontab's first time after last on a clock with a fixed UTC offset.
 func (c cronCalendar) match(last time.Time, offset time.Duration) time.Time {
-	next := c.wall.Next(last.UTC().Add(offset))
-	if next.IsZero() {
+	next := c.wall.next(last.UTC().Add(offset))
+	if next.IsZero() || !next.Add(-offset).Before(gocronx.Never) {
 		return gocronx.Never
 	}
 	return next.Add(-offset)
@@ -94,20 +88,10 @@ func (c cronCalendar) isRepeat(at, change time.Time, previousOffset, offset time
 	// and at must be the first match after it.
 	isOnlyTime := twin.Before(change) &&
 		!c.match(twin, previousOffset).Before(change) && c.match(change.Add(-1), offset).Equal(at)
-	return isOnlyTime && (sameWallClock(twin.In(c.location), at.In(c.location)) ||
-		!c.likeGocron && !c.isHourly(at, offset))
-}
-
-// isHourly reports whether the crontab matches in each hour of the day of at.
-func (c cronCalendar) isHourly(at time.Time, offset time.Duration) bool {
-	midnight := at.Add(offset).Truncate(24 * time.Hour).Add(-offset)
-	for hour := range time.Duration(24) {
-		start := midnight.Add(hour * time.Hour)
-		if !c.match(start.Add(-1), offset).Before(start.Add(time.Hour)) {
-			return false
-		}
+	if c.gocronZone != nil {
+		return isOnlyTime && sameWallClock(twin.In(c.gocronZone), at.In(c.gocronZone))
 	}
-	return true
+	return isOnlyTime && !c.wall.isHourly()
 }
 
 func utcOffset(t time.Time) time.Duration {

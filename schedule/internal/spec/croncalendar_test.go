@@ -1,6 +1,11 @@
 package spec
 
 import (
+	"archive/zip"
+	"errors"
+	"fmt"
+	"go/build"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -63,6 +68,9 @@ func TestCrontabsOnTheDayOfAClockChange(t *testing.T) {
 		want               []string // local times
 	}{
 		{"Europe/Berlin", "2027-03-28", "30 2 * * *", runAfter, []string{"03:30+02"}},
+		{"America/New_York", "2027-03-14", "0 2 * * *", 0, []string{"03:00-04"}},
+		{"America/New_York", "2027-03-14", "0 2,3 * * SUN#2", 0, []string{"03:00-04"}},
+		{"America/Santiago", "2027-09-05", "@daily", 0, []string{"01:00-03"}},
 		{"Europe/Berlin", "2027-03-28", "30 2 * * *", skip, nil},
 		{"Europe/Berlin", "2027-03-28", "30 2 1 * *", runAfter, nil},
 		{"Europe/Berlin", "2027-03-28", "30 2 28 3 *", runAfter, []string{"03:30+02"}},
@@ -150,7 +158,8 @@ func checkStartsAround(
 	}
 }
 
-// Replicas of older releases, and schedulers with a Locker, take their times from gocron.
+// Replicas of older releases, and schedulers with a Locker, take their times from gocron. A
+// Scheduler keeps all of these times, and adds those that gocron loses at a clock change.
 func TestCrontabTimesMatchALongRunningGocron(t *testing.T) {
 	t.Parallel()
 	long.Test(t)
@@ -162,7 +171,16 @@ func TestCrontabTimesMatchALongRunningGocron(t *testing.T) {
 			"0 3 1,15 * MON", "0 2 * * SUN", "TZ=America/New_York 30 2 * * *"} {
 			when := gocron.CronJob(text, false)
 			want := gocronTimes(t, when, zone, gocron.DaylightSavingsTimeDefault, start, end)
-			got := timesAfterStart(t, when, zone, Bounds{}, start, end)
+			ours := timesAfterStart(t, when, zone, Bounds{}, start, end)
+			for _, at := range want {
+				_, kept := slices.BinarySearchFunc(ours, at, time.Time.Compare)
+				if !kept || len(ours) > len(want)+2 {
+					t.Fatalf("%q in %s: got %d times for gocron's %d; has %v: %v", text, name, len(ours),
+						len(want), at, kept)
+				}
+			}
+			bound := Spec{Schedule: gocron.CronJobSchedule{Crontab: text}, Location: zone}
+			got := bound.NextTimes(start, len(want))
 			if len(want) == 0 || !slices.EqualFunc(got, want, time.Time.Equal) {
 				t.Errorf("%q in %s: got %d times, which differ from gocron's %d", text, name, len(got),
 					len(want))
@@ -181,5 +199,60 @@ func TestSpecOfAUsersJobRepeatsAnHourAsGocronDoes(t *testing.T) {
 	s := Spec{Schedule: gocron.CronJobSchedule{Crontab: text}, Location: time.UTC}
 	if got := s.NextTimes(start, 2); !slices.EqualFunc(got, want, time.Time.Equal) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestHourlyCrontabRunsEveryHour(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"America/New_York", "America/Santiago", "Antarctica/Troll"} {
+		zone := loadZone(t, name)
+		for _, month := range []time.Month{time.February, time.July} {
+			_, change := time.Date(2027, month, 1, 0, 0, 0, 0, zone).ZoneBounds()
+			got := timesAfterStart(t, gocron.CronJob("30 * * * *", false), zone, Bounds{},
+				change.Add(-3*time.Hour), change.Add(3*time.Hour))
+			if len(got) != 6 {
+				t.Errorf("the six hours around %v: got %v", change, got)
+			}
+		}
+	}
+}
+
+func TestDailyCrontabHasOneTickForEachDayInEveryZone(t *testing.T) {
+	t.Parallel()
+	long.Test(t)
+	database, err := zip.OpenReader(filepath.Join(build.Default.GOROOT, "lib/time/zoneinfo.zip"))
+	if err != nil {
+		t.Skip("no list of zones:", err)
+	}
+	defer database.Close()
+	for _, file := range database.File {
+		zone := loadZone(t, file.Name)
+		start := time.Date(2027, 1, 1, 0, 0, 0, -1, zone)
+		for minute := 0; minute < 24*60; minute += 30 {
+			text := fmt.Sprintf("%d %d * * *", minute%60, minute/60)
+			s, err := New(gocron.CronJob(text, false), zone, start, Bounds{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			want := time.Date(2027, 1, 1, 0, minute, 0, 0, time.UTC)
+			for _, at := range s.NextTimes(start, 366) {
+				// A skipped time is later by the size of the change.
+				if late := wallClock(at).Sub(want); late != 0 &&
+					late != utcOffset(at)-utcOffset(at.Add(-late.Abs())) {
+					t.Fatalf("%q in %s: got %v for %v", text, zone, at, want)
+				}
+				want = want.Add(oneDay)
+			}
+		}
+	}
+	t.Logf("%d zones", len(database.File))
+}
+
+func TestCrontabThatThePolicyAlwaysSkipsIsRejected(t *testing.T) {
+	t.Parallel()
+	_, err := New(gocron.CronJob("30 2 * MAR SUNL", false), loadZone(t, "Europe/Berlin"), dialectNow,
+		Bounds{DSTPolicy: gocron.DaylightSavingsTimeSkip})
+	if !errors.Is(err, gocron.ErrCronJobInvalid) {
+		t.Errorf("got %v, want %v", err, gocron.ErrCronJobInvalid)
 	}
 }

@@ -1,7 +1,7 @@
 package spec
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -10,8 +10,6 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/redlock"
-	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
 // A crontab is a cron expression, split into its time zone and its fields.
@@ -35,74 +33,54 @@ func (tab crontab) zoneName() (string, bool) {
 	return name, ok
 }
 
-// normalizeCrontab validates a definition made by gocron.CronJob, and returns any other definition
-// unchanged. A crontab that gocron accepts is not rewritten, because its text is part of the
-// description stored on the nodes. A crontab that uses another dialect's spelling is translated.
-func normalizeCrontab(
-	when gocron.JobDefinition, now time.Time,
-) (_ gocron.JobDefinition, warnings []string, err error) {
-	text, seconds, ok := gocronx.CrontabOf(when)
-	if !ok {
-		return when, nil, nil
-	}
+// normalizeCrontab validates the arguments of gocron.CronJob. A crontab that gocron accepts is not
+// rewritten, because its text is part of the description stored on the nodes. A crontab that uses
+// another dialect's spelling is translated.
+func normalizeCrontab(text string, seconds bool) (normal string, warnings []string, err error) {
 	written := parseCrontab(text)
 	if err := written.check(); err != nil {
-		return nil, nil, err
+		return "", nil, err
 	}
-	tab := written
+	tab, normal := written, text
 	// gocron needs the zone at the very start, followed by a space.
 	if tab.zone != "" && !strings.HasPrefix(text, tab.zone+" ") {
-		when = gocron.CronJob(tab.String(), seconds)
+		normal = tab.String()
 	}
-	if parseError(tab.fields, seconds, now) != nil {
+	p, err := parsePattern(tab.fields, seconds)
+	if err != nil {
 		tab.fields = translate(tab.fields)
-		if err := parseError(tab.fields, seconds, now); err != nil {
-			return nil, nil, &crontabError{crontab: written.fields,
-				advice: explain(tab.fields, seconds, now), cause: err}
+		if p, err = parsePattern(tab.fields, seconds); err != nil {
+			advice, hint := explain(tab.fields, seconds)
+			return "", nil, written.reject(advice, hint, err)
 		}
-		when = gocron.CronJob(tab.String(), seconds)
+		normal = tab.String()
 	}
-	if err := validate(tab.fields, seconds, now); errors.Is(err, gocron.ErrCronJobInvalid) {
-		return nil, nil, &crontabError{crontab: written.fields, advice: noSuchDay, cause: err}
+	if p != nil && p.next(time.Unix(0, 0)).IsZero() {
+		return "", nil, written.reject(noSuchDay, "", gocron.ErrCronJobInvalid)
 	}
-	return when, append(written.typos(text, seconds), written.warnings()...), nil
+	return normal, append(written.typos(text, seconds), written.warnings(p)...), nil
 }
 
-// validate returns gocron's error for the fields of a crontab.
-func validate(fields string, seconds bool, now time.Time) error {
-	return gocron.NewDefaultCron(seconds).IsValid("TZ=UTC "+fields, time.UTC, now)
+// parses reports whether the fields of a crontab have a valid syntax.
+func parses(fields string, seconds bool) bool {
+	_, err := parsePattern(fields, seconds)
+	return err == nil
 }
 
-// parseError returns gocron's error if it cannot parse the fields of a crontab.
-func parseError(fields string, seconds bool, now time.Time) error {
-	err := validate(fields, seconds, now)
-	if !errors.Is(err, gocron.ErrCronJobParse) {
-		return nil
-	}
-	return err
+// reject returns an Error that quotes the crontab.
+func (tab crontab) reject(advice, hint string, cause error) error {
+	return &Error{Reason: "crontab " + safetext.Quoted(tab.fields) + ": " + advice, Hint: hint,
+		cause: cause}
 }
 
-// A crontabError reports a crontab that gocron rejects, and advises what to write instead.
-type crontabError struct {
-	crontab, advice string
-	cause           error
-}
-
-func (e *crontabError) Error() string {
-	return fmt.Sprintf("%v: crontab %s: %s", redlock.ErrInvalid, safetext.Quoted(e.crontab), e.advice)
-}
-
-func (e *crontabError) Unwrap() []error { return []error{redlock.ErrInvalid, e.cause} }
-
-// check rejects input that gocron's parser cannot handle. The parser panics if there are no fields.
-// If a field has no value, it searches for a matching time for ten seconds or more.
+// check rejects a crontab with an empty part, which the parser accepts or explains badly.
 func (tab crontab) check() error {
 	if tab.zone != "" && tab.fields == "" {
-		return gocronx.Invalid("a crontab with nothing after its time zone, %s", safetext.Quoted(tab.zone))
+		return Errorf("a crontab with nothing after its time zone, %s", safetext.Quoted(tab.zone))
 	}
 	for field := range strings.FieldsSeq(tab.fields) {
 		if strings.Trim(field, ",") == "" {
-			return gocronx.Invalid("a crontab with a field that has no value: %s; write a list without"+
+			return Errorf("a crontab with a field that has no value: %s; write a list without"+
 				" spaces, as in 9,17", safetext.Quoted(tab.fields))
 		}
 	}
@@ -169,10 +147,10 @@ func splitFields(text string) (fields []string, hasSeconds bool) {
 }
 
 // warnings returns a message for each part of the crontab that is valid but probably a mistake.
-func (tab crontab) warnings() (all []string) {
+func (tab crontab) warnings(p *pattern) (all []string) {
 	if name, _ := tab.zoneName(); name == "Local" {
 		if _, isInterval := tab.every(); !isInterval {
-			all = append(all, tab.zone+" means the scheduler's location (see WithLocation), not the"+
+			all = append(all, tab.zone+" means the scheduler's location, not the"+
 				" machine's time zone")
 		}
 	}
@@ -180,15 +158,20 @@ func (tab crontab) warnings() (all []string) {
 	if fields == nil {
 		return all
 	}
-	if warning := dialectWarning(fields, hasSeconds); warning != "" {
-		all = append(all, fmt.Sprintf("crontab %s %s", safetext.Quoted(tab.fields), warning))
+	fields[weekdayField] = cronFields[weekdayField].abbreviate(fields[weekdayField])
+	misread := cmp.Or(dialectWarning(fields, hasSeconds, p), eitherDayPitfall(p),
+		stepPitfall(fields, p))
+	for _, warning := range []string{misread, shortMonthPitfall(fields, p), starPitfall(fields, p)} {
+		if warning != "" {
+			all = append(all, fmt.Sprintf("crontab %s %s", safetext.Quoted(tab.fields), warning))
+		}
 	}
 	for i, text := range fields {
 		count := cronFields[i].last - cronFields[i].first + 1
 		for part := range strings.SplitSeq(text, ",") {
 			if step := stepOf(part); step > count {
 				all = append(all, fmt.Sprintf("%.40s in a crontab is not an interval of %d: there are %d %s,"+
-					" so only the first matches; use @every or gocron.DurationJob",
+					" so only the first matches; use @every, as in @every 90m",
 					part, step, count, cronFields[i].plural))
 				break
 			}
@@ -199,7 +182,10 @@ func (tab crontab) warnings() (all []string) {
 
 // stepOf returns n for a part of a field that ends in "/n", and otherwise 1.
 func stepOf(part string) int {
-	_, text, _ := strings.Cut(part, "/")
+	_, text, ok := strings.Cut(part, "/")
+	if !ok {
+		return 1
+	}
 	step, _ := strconv.Atoi(text)
 	return max(step, 1)
 }

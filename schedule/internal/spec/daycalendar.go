@@ -46,7 +46,7 @@ func newDayCalendar(
 	}
 	slices.Sort(c.times)
 	if len(times) == 0 || !c.hasDays() {
-		return c, gocronx.Invalid("a schedule without a time of day, or without a valid day")
+		return c, Errorf("a schedule without a time of day, or without a valid day")
 	}
 	if stride > 1 {
 		_, wall := c.next(bounds.StartAt.Add(-1))

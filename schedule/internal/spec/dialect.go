@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
@@ -100,25 +99,24 @@ func sundayAsZero(part string) string {
 
 // dialectWarning explains how the six fields are interpreted if another dialect would interpret
 // them differently. Otherwise it returns "".
-func dialectWarning(fields []string, hasSeconds bool) string {
+func dialectWarning(fields []string, hasSeconds bool, p *pattern) string {
 	day, weekday := fields[dayField], fields[weekdayField]
-	switch bothRestricted := !isEveryDay(day) && !isEveryDay(weekday); {
+	switch {
 	case hasSeconds && looksLikeAWS(fields):
 		return fmt.Sprintf("is read with seconds first: second %.20s, minute %.20s, hour %.20s."+
 			" AWS starts with the minute and ends with the year: %s",
 			fields[secondField], fields[minuteField], fields[hourField], awsAdvice)
 	case day == "?" && hasQuartzNumbers(weekday):
-		return "is read with Sunday as 0, so it runs on " + weekdayNames(weekday) +
+		return "is read with Sunday as 0, so it runs on " + p.weekdayNames() +
 			". Quartz and AWS count Sunday as 1: write the days as names, such as MON-FRI"
-	case bothRestricted && (hasSeconds || day[0] == '*' || weekday[0] == '*'):
+	case p.eitherDay && (hasSeconds || day[0] == '*' || weekday[0] == '*'):
 		other := "Unix cron"
 		if hasSeconds {
 			other = "Spring"
 		}
-		return "runs on each day that matches the day of the month or the day of the week. " + other +
-			" needs both to match: for that, write * in one field and check the day in the job"
+		return runsOnEitherDay + ". " + other + " needs both to match: " + eitherDayAdvice
 	case hasSeconds && day != "?" && weekday[0] == '*' && stepOf(weekday) > 1:
-		return "counts the step from Sunday, so it runs on " + weekdayNames(weekday) +
+		return "counts the step from Sunday, so it runs on " + p.weekdayNames() +
 			". Spring counts from Monday: write the days as names, such as MON,WED,FRI"
 	}
 	return ""
@@ -132,13 +130,6 @@ func looksLikeAWS(fields []string) bool {
 	return fields[hourField] == "?" || fields[monthField] == "?"
 }
 
-// isEveryDay reports whether gocron treats a day field as unrestricted.
-func isEveryDay(field string) bool {
-	return slices.ContainsFunc(strings.Split(field, ","), func(part string) bool {
-		return strings.IndexAny(part, "*?") == 0 && stepOf(part) == 1
-	})
-}
-
 // hasQuartzNumbers reports whether Quartz, whose days are 1 to 7, would run on other days.
 func hasQuartzNumbers(weekday string) (has bool) {
 	if weekday == "1-7" || weekday == "1-7/1" {
@@ -146,6 +137,7 @@ func hasQuartzNumbers(weekday string) (has bool) {
 	}
 	for part := range strings.SplitSeq(weekday, ",") {
 		span, _, _ := strings.Cut(part, "/")
+		span, _, _ = strings.Cut(strings.TrimRight(span, "Ll"), "#")
 		for text := range strings.SplitSeq(span, "-") {
 			n, err := strconv.Atoi(text)
 			if err == nil && n == 0 {
@@ -157,34 +149,36 @@ func hasQuartzNumbers(weekday string) (has bool) {
 	return has
 }
 
-// weekdayNames lists the days on which a valid field for the day of the week matches.
-func weekdayNames(weekday string) string {
-	saturday := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
-	c, err := newCronCalendar(crontab{fields: translate("0 0 * * " + weekday)}, time.UTC, saturday,
-		Bounds{})
-	if err != nil {
-		return safetext.Quoted(weekday)
-	}
-	var days []time.Weekday
-	for at := c.after(saturday); !at.After(saturday.AddDate(0, 0, 7)); at = c.after(at) {
-		days = append(days, at.Weekday())
-	}
-	return joinList(days, time.Weekday.String)
-}
-
-// explain returns advice for a crontab that gocron cannot parse even after translation.
-func explain(text string, withSeconds bool, now time.Time) string {
-	if advice := explainTypo(text, withSeconds, now); advice != "" {
-		return advice
+// explain returns advice for a crontab that is invalid even after translation. hint says what a
+// developer can do instead.
+func explain(text string, withSeconds bool) (advice, hint string) {
+	if advice := explainTypo(text, withSeconds); advice != "" {
+		return advice, ""
 	}
 	fields, hasSeconds := splitFields(text)
-	const fiveFields = "five fields: minute, hour, day of the month, month, day of the week"
-	switch count := len(strings.Fields(text)); {
+	switch {
 	case text == "@reboot":
-		return "@reboot has no time that all replicas share: call the function when the program" +
-			" starts, or call RunNow after Start"
+		return "@reboot is not a time: write @daily, or " + fiveFields,
+			"to run at startup, call the function, or call RunNow after Start"
+	case strings.HasPrefix(text, "@"), strings.HasPrefix(text, "cron("):
+	case len(strings.Fields(text)) == len(cronFields)+1 && withSeconds:
+		return "has 7 fields, but there is no year field: remove it",
+			"use WithStartAt and WithStopAt to limit the years"
+	case hasSeconds && !withSeconds && !looksLikeAWS(fields):
+		return "has 6 fields: leave out the second or the year, and write " + fiveFields,
+			"if the first is seconds, pass true to gocron.CronJob"
+	}
+	return explainSyntax(text, withSeconds), ""
+}
+
+const fiveFields = "five fields: minute, hour, day of the month, month, day of the week"
+
+// explainSyntax returns advice for an invalid macro, number of fields or field.
+func explainSyntax(text string, withSeconds bool) string {
+	fields, hasSeconds := splitFields(text)
+	switch count := len(strings.Fields(text)); {
 	case strings.HasPrefix(text, "@every"), strings.HasPrefix(text, "rate("):
-		return "write an interval as @every and a Go duration, whose largest unit is h: @every 24h"
+		return "write an interval as @every and a number with the unit s, m or h: @every 24h"
 	case strings.HasPrefix(text, "@"):
 		return "write @yearly, @monthly, @weekly, @daily, @hourly, @every 5m, or " + fiveFields
 	case strings.HasPrefix(text, "cron("):
@@ -192,22 +186,13 @@ func explain(text string, withSeconds bool, now time.Time) string {
 			" of the week as names"
 	case hasSeconds && looksLikeAWS(fields):
 		return "there is no year field, unlike in AWS: " + awsAdvice
-	case count == len(cronFields)+1 && withSeconds:
-		return "has 7 fields, but there is no year field: remove it, and use WithStartAt" +
-			" and WithStopAt to limit the years"
 	case fields == nil && !withSeconds:
 		return fmt.Sprintf("has %d fields: write %s", count, fiveFields)
 	case fields == nil:
 		return fmt.Sprintf("has %d fields: write %s; or six, with seconds first", count, fiveFields)
-	case hasSeconds && !withSeconds:
-		return "has 6 fields: if the first is seconds, pass true to gocron.CronJob; if the last is" +
-			" the year, remove it"
 	}
 	for i, field := range fields {
-		// Find the invalid field by parsing each one alone, with * in the other fields.
-		alone := slices.Repeat([]string{"*"}, len(fields))
-		alone[i] = field
-		if parseError(strings.Join(alone, " "), true, now) != nil {
+		if !parsesAsField(i, field) {
 			return fmt.Sprintf("%s %s: %s", cronFields[i].name, safetext.Quoted(field),
 				explainField(i, field))
 		}
@@ -215,7 +200,14 @@ func explain(text string, withSeconds bool, now time.Time) string {
 	return "write " + fiveFields
 }
 
-// unsupported lists the syntax of other dialects that gocron lacks, in upper case.
+// parsesAsField reports whether text is valid as field i.
+func parsesAsField(i int, text string) bool {
+	fields := slices.Repeat([]string{"*"}, len(cronFields))
+	fields[i] = text
+	return parses(strings.Join(fields, " "), true)
+}
+
+// unsupported lists the syntax of other dialects, and wrong uses of L, W and #, in upper case.
 var unsupported = []struct {
 	field  int // -1: any
 	syntax *regexp.Regexp
@@ -223,16 +215,15 @@ var unsupported = []struct {
 }{
 	{-1, regexp.MustCompile(`^H($|[/(])|^R$|~`), "hashed and random values (H, R, ~) are not" +
 		" supported: write a fixed number, a different one for each job, or */15 for H/15"},
-	{dayField, regexp.MustCompile(`^L(-\d+)?$`), "L is not supported: for the last day of the" +
-		" month use gocron.MonthlyJob with gocron.NewDaysOfTheMonth(-1); -2 is the day before"},
-	{dayField, regexp.MustCompile(`^(L|L-\d+|\d*)W$`), "W is not supported: run on every weekday," +
-		" MON-FRI, and return early from the job unless Tick.At is the day that you want"},
-	{weekdayField, regexp.MustCompile(`#`), "# is not supported: run on that day of every week," +
-		" such as FRI, and return early from the job unless Tick.At is in the week that you want"},
-	{weekdayField, regexp.MustCompile(`^L$`), "L is not supported: write SAT or SUN"},
-	{weekdayField, regexp.MustCompile(`^(\d|[A-Z]{3})L$`), "L is not supported: run on that day of" +
-		" every week, such as FRI, and return early from the job unless Tick.At is in the last seven" +
-		" days of its month"},
+	{dayField, regexp.MustCompile(`^[^A-Z]*[LW]+[^A-Z]*W?$`), "write L for the last day, L-1 to" +
+		" L-30 for the days before it, and 1W to 31W or LW for the nearest day from Monday to Friday," +
+		" without a range or a step"},
+	{dayField, regexp.MustCompile(`#|^[A-Z]{3}L$`), "a day such as TUE#2 or FRIL belongs in the last" +
+		" field, the day of the week"},
+	{weekdayField, regexp.MustCompile(`#`), "write one day and #1 to #5, such as TUE#2 for the" +
+		" second Tuesday of the month, or a list of these"},
+	{weekdayField, regexp.MustCompile(`L`), "write one day before L, such as FRIL for the last" +
+		" Friday of the month; for the end of each week, write SAT or SUN"},
 }
 
 // unwrap rewrites a range that wraps around, such as 22-2, as two ranges. With a step it lists the
@@ -258,7 +249,7 @@ func explainField(i int, text string) string {
 	f := cronFields[i]
 	for part := range strings.SplitSeq(strings.ToUpper(text), ",") {
 		for _, u := range unsupported {
-			if (u.field < 0 || u.field == i) && u.syntax.MatchString(part) {
+			if (u.field < 0 || u.field == i) && u.syntax.MatchString(part) && !parsesAsField(i, part) {
 				return u.advice
 			}
 		}

@@ -90,6 +90,26 @@ func TestAmbiguousCrontabsKeepTheirDescriptionAndGetOneWarning(t *testing.T) {
 		"0 15  * * MON":   "or remove the space. It is read as minute 0, hour 15",
 		" 0 3 1 * *":      "extra space",
 		"0 3 * * SUN-SUN": "",
+		"0 0 3 ? * 6L":    "on Saturday. Quartz",
+		"0 0 3 ? * 3#2":   "on Wednesday. Quartz",
+		"0 0 3 ? * TUE#2": "",
+		"0 9 31 * *":      "skips day 31 in February, April, June, September and November",
+		"0 9 31W 3,6 *":   "skips day 31 in June.",
+		"0 9 15,30 * *":   "skips day 30 in February.",
+		"0 9 29 * *":      "except in leap years",
+		"0 9 31 12 *":     "",
+		"0 9 28-31 * *":   "",
+		"0 9 * * FRI#5":   "no fifth",
+		"0 9 8-14 * TUE":  "TUE#2",
+		"0 9 L * MON-FRI": "LW",
+		"* 9 * * *":       "each minute",
+		"* */2 * * *":     "each minute",
+		"* 0 9 * * *":     "each second",
+		"0-59 9 * * *":    "",
+		"* 12-17 * * *":   "",
+		"0 9 */14 * *":    "day 1, 15 and 29",
+		"0 9 * * MON/2":   "every Monday, Wednesday and Friday",
+		"0 9 * * */2":     "skips no week",
 	} {
 		s, err := specOfCrontab(text)
 		if err != nil || s.Description() != "crontab "+text {
@@ -108,12 +128,16 @@ func TestAmbiguousCrontabsKeepTheirDescriptionAndGetOneWarning(t *testing.T) {
 func TestAnInvalidCrontabGetsAdvice(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"0 3 L * *":          "gocron.MonthlyJob",
-		"0 0 3 l-2 * ?":      "gocron.MonthlyJob",
-		"0 3 15W * *":        "W is not supported: run on every weekday",
-		"0 3 LW * *":         "W is not supported",
-		"0 3 * * FRI#3":      "# is not supported: run on that day of every week",
-		"0 3 * * 5L":         "last seven days",
+		"0 3 L-31 * *":       "L-1 to L-30",
+		"0 3 1-5W * *":       "without a range",
+		"0 3 32W * *":        "1W to 31W",
+		"0 3 L,32 * *":       "1 to 31",
+		"0 3 TUE#2 * *":      "belongs in the last field",
+		"0 3 * * FRI#6":      "#1 to #5",
+		"0 3 * * 1-5#1":      "write one day",
+		"0 3 * * 8L":         "such as FRIL",
+		"0 3 * * L":          "SAT or SUN",
+		"TZ=“UTC” 0 3 * * *": `write "UTC"`,
 		"H/15 * * * *":       `minute "H/15": hashed`,
 		"0 H(0-7) * * *":     "write a fixed number",
 		"0~30 * * * *":       "write a fixed number",
@@ -141,7 +165,7 @@ func TestAnInvalidCrontabGetsAdvice(t *testing.T) {
 		}
 	}
 	for text, end := range map[string]string{
-		"0 0 3 * * 7": "pass true to gocron.CronJob; if the last is the year, remove it",
+		"0 0 3 * * 7": "pass true to gocron.CronJob",
 		"banana":      "day of the week", "0 0 3 * * ? 2027": "day of the week",
 	} {
 		_, err := New(gocron.CronJob(text, false), time.UTC, dialectNow, Bounds{})
@@ -165,6 +189,11 @@ func TestAdviceForACrontabWorks(t *testing.T) {
 		"0 9 - 11 * * MON, FRI":        "0 9,10,11 * * 1,5",
 		"* /20 * * * *":                "0,20,40 * * * *",
 		"0 3 * * * # at night, daily":  "0 3 * * *",
+		"0 9 * * MON–FRI":              "0 9 * * 1-5",
+		"« 0 9 L−1 ∗ ∗ »":              "0 9 L-1 * *",
+		"０ ９，１７ ＊ * *":                 "0 9,17 * * *",
+		"\ufeff0\u00a09 * * *\u200b":   "0 9 * * *",
+		"0 9 * * TUE #2":               "0 9 * * 2#2",
 		"@daily # backup":              "0 0 * * *",
 		"0 3 * * * /usr/bin/backup -v": "0 3 * * *",
 		`"TZ=Asia/Tokyo 0 9 * * *"`:    "0 0 * * *",
@@ -185,7 +214,8 @@ func TestAdviceForACrontabWorks(t *testing.T) {
 
 func TestCrontabWithoutADayOrAZone(t *testing.T) {
 	t.Parallel()
-	for _, text := range []string{"0 3 31 2 *", "0 3 30 FEBRUARY *", "0 3 31 4,6 ?"} {
+	for _, text := range []string{"0 3 31 2 *", "0 3 30 FEBRUARY *", "0 3 31 4,6 ?",
+		"0 3 30W 2 *", "0 3 L-29 2 *"} {
 		if _, err := specOfCrontab(text); !errors.Is(err, redlock.ErrInvalid) ||
 			!errors.Is(err, gocron.ErrCronJobInvalid) || !strings.Contains(err.Error(), "no such day") {
 			t.Errorf("%q: got %v", text, err)

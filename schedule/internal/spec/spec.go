@@ -8,7 +8,6 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/ticktime"
-	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
@@ -37,9 +36,11 @@ func (b Bounds) check(now time.Time) error {
 	case b.StopAt.IsZero():
 		return nil
 	case !b.StopAt.After(now):
-		return gocronx.Invalid("WithStopAt(%v): has passed", b.StopAt)
+		return &Error{Reason: "the schedule has ended",
+			Hint: fmt.Sprintf("WithStopAt(%v): has passed", b.StopAt)}
 	case !b.StartAt.Before(b.StopAt):
-		return gocronx.Invalid("WithStopAt(%v): not after WithStartAt, %v", b.StopAt, b.StartAt)
+		return &Error{Reason: "the schedule must start before it ends",
+			Hint: fmt.Sprintf("WithStopAt(%v): not after WithStartAt, %v", b.StopAt, b.StartAt)}
 	}
 	return nil
 }
@@ -52,7 +53,7 @@ type Spec struct {
 	Schedule gocron.JobSchedule // what the user asked for
 	Location *time.Location     // the job's zone, which by default is the scheduler's
 	Bounds   Bounds
-	Warnings []string // about input that was accepted but may be a mistake
+	Warnings []string // about input that was accepted but may be a mistake; they name nothing of Go
 
 	calendar calendar // all scheduled times, including past ones
 	upcoming calendar // what gocron follows; omits the past times of a one-time job
@@ -63,18 +64,7 @@ type Spec struct {
 func New(
 	when gocron.JobDefinition, location *time.Location, now time.Time, bounds Bounds,
 ) (Spec, error) {
-	when, warnings, err := normalizeCrontab(when, now)
-	if err != nil {
-		return Spec{}, err
-	}
-	schedule, err := gocronx.Probe(when, location, now)
-	if err != nil {
-		// For a crontab, gocron looks up the location by name, which fails for a fixed zone. The
-		// schedule does not depend on the location, so UTC works as well.
-		if inUTC, errInUTC := gocronx.Probe(when, time.UTC, now); errInUTC == nil {
-			schedule, err = inUTC, nil
-		}
-	}
+	schedule, warnings, err := scheduleOf(when, location, now)
 	if err != nil {
 		return Spec{}, err
 	}
@@ -104,6 +94,24 @@ func New(
 	return s, err
 }
 
+// scheduleOf returns what a job definition asks for, and what may be a mistake in it.
+func scheduleOf(
+	when gocron.JobDefinition, location *time.Location, now time.Time,
+) (_ gocron.JobSchedule, warnings []string, err error) {
+	if text, seconds, ok := gocronx.CrontabOf(when); ok {
+		text, warnings, err = normalizeCrontab(text, seconds)
+		return gocron.CronJobSchedule{Crontab: text}, warnings, err
+	}
+	schedule, err := gocronx.Probe(when, location, now)
+	if err != nil {
+		return nil, nil, explainRange(err)
+	}
+	if monthly, ok := schedule.(gocron.MonthlyJobSchedule); ok {
+		warnings = monthlyWarnings(monthly)
+	}
+	return schedule, warnings, nil
+}
+
 // Empty returns a Spec that never fires.
 func Empty(location *time.Location) Spec {
 	s := Spec{Location: location}
@@ -122,31 +130,40 @@ func (s *Spec) setCalendar(c calendar) {
 // count from the start of each replica.
 func (s *Spec) setInterval(interval time.Duration) error {
 	if interval < MinInterval {
-		return gocronx.Invalid("an interval of %v: must be at least %v", interval, MinInterval)
+		return Errorf("an interval of %v: must be at least %v", interval, MinInterval)
 	}
 	start := s.Bounds.StartAt
 	s.setCalendar(grid{interval: interval, from: s.Bounds.earliest()})
 	// The times cannot follow the start: in a rolling deploy, earlier versions would add theirs.
 	first := s.calendar.after(start.Add(-1))
 	if !start.IsZero() && first.After(start) && s.Bounds.Offset == 0 {
-		s.Warnings = append(s.Warnings, fmt.Sprintf("WithStartAt does not shift an interval, unlike in"+
-			" gocron: the ticks are multiples of %v since the Unix epoch, so the first is at %s, not at"+
+		s.Warnings = append(s.Warnings, fmt.Sprintf("the start time does not shift an interval:"+
+			" the ticks are multiples of %v since the Unix epoch, so the first is at %s, not at"+
 			" %s. For other times use a crontab, such as 17 * * * * for minute 17 of each hour. To keep"+
-			" these, pass the first tick to WithStartAt", interval, ticktime.UTC(first),
+			" these, start at the first tick", interval, ticktime.UTC(first),
 			ticktime.UTC(start)))
 	}
 	return nil
 }
 
 func (s *Spec) setCrontab(tab crontab, now time.Time) error {
+	zone, err := tab.location(s.Location)
+	if err != nil {
+		return err
+	}
 	if interval, ok := tab.every(); ok {
 		return s.setEvery(interval)
 	}
-	c, err := newCronCalendar(tab, s.Location, now, s.Bounds)
-	if err != nil {
-		return fmt.Errorf("%w: %w", redlock.ErrInvalid, gocronx.Printable(err))
+	wall, err := parsePattern(tab.fields, true) // true: five or six fields
+	if wall == nil {
+		return tab.reject("write "+fiveFields, "", err)
 	}
-	s.setCalendar(c)
+	if skip := gocron.DaylightSavingsTimeSkip; s.Bounds.DSTPolicy == skip &&
+		newCronCalendar(wall, zone, Bounds{DSTPolicy: skip}).after(now).Equal(gocronx.Never) {
+		return tab.reject("the clocks skip this time each year, so the job would never run: choose"+
+			" another hour", "", gocron.ErrCronJobInvalid)
+	}
+	s.setCalendar(newCronCalendar(wall, zone, s.Bounds))
 	return nil
 }
 
@@ -154,7 +171,7 @@ func (s *Spec) setCrontab(tab crontab, now time.Time) error {
 func (s *Spec) setEvery(interval time.Duration) error {
 	switch {
 	case interval <= 0:
-		return gocronx.Invalid("@every %v: must be positive", interval)
+		return Errorf("@every %v: must be positive", interval)
 	case interval < MinInterval: // gocron's parser rounds it up to a second
 		s.Warnings = append(s.Warnings, fmt.Sprintf("@every %v runs every second, because an interval"+
 			" below %v is rounded up to 1s: write a longer interval", interval, MinInterval))
@@ -201,7 +218,7 @@ func (s Spec) timesAfter(times []time.Time, after time.Time) (list timeList) {
 func CheckSpacing(times []time.Time) error {
 	for i := 1; i < len(times); i++ {
 		if apart := times[i].Sub(times[i-1]); apart < MinInterval {
-			return gocronx.Invalid("a one-time job with times that are %v apart: must be at least %v",
+			return Errorf("a one-time job with times that are %v apart: must be at least %v",
 				apart, MinInterval)
 		}
 	}

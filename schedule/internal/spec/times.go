@@ -40,17 +40,17 @@ func (s Spec) lister(after time.Time) (_ gocronx.Lister, ok bool) {
 		parsed, _ := s.reparse(after)
 		c = parsed.calendar
 		if cron, ok := c.(cronCalendar); ok {
-			cron.likeGocron = true
-			c = cron
+			c = cron.likeGocron(s.Location)
 		}
 	}
 	if c == nil || s.HasEnded(after) {
 		return nil, false
 	}
-	cron, stop := cronAdapter{calendar: c, location: s.Location}, s.gocronStop()
+	location, stop := s.Location, s.gocronStop()
 	return func(n int) (all []time.Time, _ error) {
-		for at := after.In(s.Location); len(all) < n; all = append(all, at) {
-			if at = cron.Next(at); !stop.IsZero() && !at.Before(stop) {
+		all = make([]time.Time, 0, min(n, Lookahead))
+		for at := after; len(all) < n; all = append(all, at) {
+			if at = c.after(at).In(location); !stop.IsZero() && !at.Before(stop) {
 				break
 			}
 		}
@@ -88,9 +88,9 @@ func (s Spec) LongestInterval(limit time.Duration) (longest time.Duration) {
 		if !strings.HasSuffix(fields, " * * * *") {
 			break
 		}
-		first := c.wall.Next(time.Unix(0, 0).UTC())
+		first := c.wall.next(time.Unix(0, 0).UTC())
 		for at := first; at.Sub(first) < time.Hour; {
-			next := c.wall.Next(at)
+			next := c.wall.next(at)
 			longest, at = max(longest, next.Sub(at)), next
 		}
 		return min(longest, limit)

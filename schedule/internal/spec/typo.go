@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-	"time"
+	"unicode"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
@@ -14,11 +14,12 @@ import (
 // warning, because replicas of earlier versions run it at those times too.
 
 const noSuchDay = "no such day exists in these months, so the job would never run. For the last" +
-	" day of each month use gocron.MonthlyJob with gocron.NewDaysOfTheMonth(-1)"
+	" day of each month, write L as the day"
 
 var (
-	spaceInField = regexp.MustCompile(`\s*([,/-])\s*`)
-	placeholder  = regexp.MustCompile(`[$%{}<>]`)
+	joinFields    = replacer(`\s*([,/#-])\s*`, "$1")
+	withoutQuotes = replacer("[\"'`]", "")
+	placeholder   = regexp.MustCompile(`[$%{}<>]`)
 	// emptyItem matches a list with nothing before or after a comma.
 	emptyItem = regexp.MustCompile(`(^|[\s,]),|,($|\s)`)
 	// openRange matches a range that begins with *. gocron ignores its end.
@@ -27,27 +28,58 @@ var (
 
 // repairs lists mistakes that can be removed from the text of a crontab.
 var repairs = []struct {
-	cause       string
-	mistake     *regexp.Regexp
-	replacement string
+	cause  string
+	repair func(string) string
 }{
-	{"a crontab has no quotes", regexp.MustCompile("[\"'`]"), ""},
-	{"a crontab cannot have a comment", regexp.MustCompile(`\s+#($|\D.*)`), ""},
-	{"a crontab has no command", regexp.MustCompile(`\s+[.~]?/[A-Za-z].*`), ""},
-	{"a space ends a field", spaceInField, "$1"},
+	{"it has typographic or invisible characters", toASCII},
+	{"a crontab has no quotes", withoutQuotes},
+	{"a crontab cannot have a comment", replacer(`\s+#($|\D.*)`, "")},
+	{"a crontab has no command", replacer(`\s+[.~]?/[A-Za-z].*`, "")},
+	{"a space ends a field", joinFields},
+}
+
+// replacer returns a function that replaces all matches of a regular expression.
+func replacer(mistake, replacement string) func(string) string {
+	re := regexp.MustCompile(mistake)
+	return func(text string) string { return re.ReplaceAllString(text, replacement) }
+}
+
+// toASCII undoes what word processors, web pages and East Asian keyboards do to a crontab.
+func toASCII(text string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case r <= unicode.MaxASCII:
+			return r
+		case r >= '！' && r <= '～': // the full-width forms
+			return r - '！' + '!'
+		case unicode.In(r, unicode.Cf, unicode.Variation_Selector):
+			return -1
+		case unicode.Is(unicode.Dash, r):
+			return '-'
+		case unicode.Is(unicode.Quotation_Mark, r), strings.ContainsRune("´′″", r):
+			return '"'
+		case strings.ContainsRune("∗⁎✱﹡", r):
+			return '*'
+		case strings.ContainsRune("⁄∕", r):
+			return '/'
+		case strings.ContainsRune("、،﹐", r):
+			return ','
+		}
+		return r
+	}, text)
 }
 
 // explainTypo returns advice for a crontab that gocron cannot parse because of a typo, or "".
-func explainTypo(text string, withSeconds bool, now time.Time) string {
+func explainTypo(text string, withSeconds bool) string {
 	var causes []string
 	for _, r := range repairs {
-		repaired := r.mistake.ReplaceAllString(text, r.replacement)
+		repaired := strings.Join(strings.Fields(r.repair(text)), " ")
 		if repaired == text {
 			continue
 		}
 		text, causes = repaired, append(causes, r.cause)
 		tab := parseCrontab(text) // a zone can be inside the quotes
-		if tab.check() == nil && parseError(translate(tab.fields), withSeconds, now) == nil {
+		if tab.check() == nil && parses(translate(tab.fields), withSeconds) {
 			return strings.Join(causes, ", and ") + ": write " + safetext.Quoted(text)
 		}
 	}
@@ -75,7 +107,7 @@ func (tab crontab) typos(text string, withSeconds bool) (all []string) {
 		all = append(all, fmt.Sprintf("crontab %s %s. It is read as %s", safetext.Quoted(tab.fields),
 			cause, describeFields(fields, hasSeconds)))
 	}
-	joined := spaceInField.ReplaceAllString(tab.fields, "$1")
+	joined := joinFields(tab.fields)
 	if tab.zone != "" {
 		_, text, _ = strings.Cut(text, tab.zone)
 		text = text[1:] // the space or tab after the zone
