@@ -1,12 +1,9 @@
 package schedule
 
 import (
-	"errors"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
-	"github.com/quorumlock/quorumlock/quorum"
-	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // init gives package status access to a Scheduler without adding to the public API.
@@ -22,7 +19,7 @@ func init() {
 			QuorumFailure: v.quorumFailure, Uptime: v.uptime, Now: v.now, State: v.state,
 			LongestRun: s.runner.running.longest, LocalNames: v.localNames, Timeout: v.timeout,
 			Slots: s.slots.Status, SlotWait: s.slots.OldestWait,
-			Source: v.source, IsRow: func(name string) bool { return s.findRow(name) != nil },
+			Source: v.source, IsRow: func(name string) bool { return s.jobs.findRow(name) != nil },
 		}
 	}
 }
@@ -30,10 +27,12 @@ func init() {
 // A statusView implements the functions of bridge.Scheduler.
 type statusView struct{ s *Scheduler }
 
-func (v statusView) now() time.Time { return v.s.clock.Now().In(v.s.location) }
+func (v statusView) now() time.Time { return v.s.clock.Now().In(v.s.times.location) }
+
+func (v statusView) uptime() time.Duration { return v.s.life.uptime(v.s.access.Clock.Now()) }
 
 func (v statusView) state() (started, shutDown bool) {
-	state := v.s.currentState()
+	state := v.s.life.currentState()
 	return state != stateNew, state == stateShutDown
 }
 
@@ -44,28 +43,19 @@ func (v statusView) source() bridge.SourceStatus {
 	return v.s.rows.Status()
 }
 
-func (v statusView) uptime() time.Duration {
-	v.s.mu.Lock()
-	defer v.s.mu.Unlock()
-	if v.s.state == stateNew {
-		return 0
-	}
-	return v.s.access.Clock.Now().Since(v.s.startedAt)
-}
-
 func (v statusView) localNames() (names []string) {
-	for _, j := range v.s.allJobs() {
+	for _, j := range v.s.jobs.allJobs() {
 		names = append(names, j.name)
 	}
 	return names
 }
 
 func (v statusView) settings(name string) (bridge.Job, bool) {
-	j := v.s.findJob(name)
+	j := v.s.jobs.findJob(name)
 	if j == nil {
 		return bridge.Job{}, false
 	}
-	settings := bridge.Job{Next: j.handle.upcoming(3), Grace: j.ticks.MaxGrace(),
+	settings := bridge.Job{Next: v.s.times.upcoming(j, 3), Grace: j.ticks.MaxGrace(),
 		Overlaps: j.claimer.AllowOverlap, Attempts: j.claimer.MaxAttempts,
 		Waits: j.claimer.WaitForRun, CatchUp: j.recovery.CatchUp.Last}
 	if len(settings.Next) > 1 {
@@ -78,33 +68,17 @@ func (v statusView) settings(name string) (bridge.Job, bool) {
 }
 
 func (v statusView) timeout(name string) time.Duration {
-	if j := v.s.findJob(name); j != nil {
+	if j := v.s.jobs.findJob(name); j != nil {
 		return j.retry.timeout
 	}
 	return 0
 }
 
 func (v statusView) quorumFailure(name string) bridge.QuorumFailure {
-	if j := v.s.findJob(name); j != nil {
+	if j := v.s.jobs.findJob(name); j != nil {
 		if failure := j.quorumFailure.Load(); failure != nil {
 			return *failure
 		}
 	}
 	return bridge.QuorumFailure{}
-}
-
-// noteQuorumFailure remembers which nodes did not vote, if err says that too few did. The status
-// page shows them beside the missed tick.
-func (j *job) noteQuorumFailure(tick Tick, err error) {
-	round, ok := errors.AsType[*redlock.RoundError](err)
-	if tick.Manual || tick.Rerun || !ok || len(round.Errs) <= round.Nodes-round.Quorum {
-		return
-	}
-	failure := &bridge.QuorumFailure{At: tick.At}
-	for _, e := range round.Errs {
-		if !errors.Is(e.Err, quorum.ErrJoining) { // a joining node has not failed
-			failure.Nodes = append(failure.Nodes, e.Node)
-		}
-	}
-	j.quorumFailure.Store(failure)
 }

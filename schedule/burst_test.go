@@ -70,7 +70,7 @@ func TestBurstDoesNotStarveFrequentJob(t *testing.T) {
 		before := seconds.Load()
 		for _, offset := range []time.Duration{-200 * time.Millisecond, 900 * time.Millisecond} {
 			time.AfterFunc(29500*time.Millisecond+offset, func() { // the burst is in 29.5 s
-				new(recovery.Announcer).AnnounceIfDue(context.Background(), s.recoveryJobs)
+				new(recovery.Announcer).AnnounceIfDue(context.Background(), s.jobs.recoveryJobs)
 			})
 		}
 		time.Sleep(time.Minute)

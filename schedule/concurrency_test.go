@@ -169,7 +169,7 @@ func TestDefaultGraceWithConcurrency(t *testing.T) {
 			{"0 3 * * *", []JobOption{WithGrace(second)}, second, second},
 		} {
 			r.job(fmt.Sprint(i), gocron.CronJob(c.crontab, true), 0, c.opts...)
-			j := r.findJob(fmt.Sprint(i))
+			j := r.jobs.findJob(fmt.Sprint(i))
 			next := j.spec.NextTimes(time.Now(), 2)
 			if got := j.ticks.Tick(next[0], next[1]).Grace; got != c.grace ||
 				j.ticks.MaxGrace() != c.longest {

@@ -28,6 +28,27 @@ type History struct {
 	Pause PauseRecord  // zero if the job is not paused
 }
 
+// A PauseRecord describes the pause of a job. It is zero if the job is not paused. Its strings are
+// untrusted text, so escape them.
+type PauseRecord struct {
+	Since  time.Time // by the nodes' clocks, in UTC
+	By     string    // Identity of the client that called Pause
+	Reason string
+
+	// IgnoredBy is the Identity of a replica that has recently run the job with an earlier version
+	// of this library, or empty if the history shows none. Such a replica ignores the pause and
+	// runs the ticks that it wins, so upgrade it. ReadJobs checks only the job's newest tick.
+	IgnoredBy string
+}
+
+func pauseRecordOf(h ledger.JobHistory) PauseRecord {
+	if !h.Pause.Pause().InForce() {
+		return PauseRecord{}
+	}
+	return PauseRecord{Since: time.UnixMilli(h.Pause.Since).UTC(), By: h.Pause.By,
+		Reason: h.Pause.Reason, IgnoredBy: h.PauseIgnoredBy()}
+}
+
 // A TickRecord describes the status of one tick.
 type TickRecord struct {
 	Tick    Tick

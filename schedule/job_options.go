@@ -35,6 +35,32 @@ func (o jobOptions) bounds(name string) spec.Bounds {
 		Offset: spec.Offset(name, o.spread)}
 }
 
+// The limits of WithRetry.
+const (
+	maxRetries = 100
+	maxBackoff = time.Hour
+)
+
+// A retryPolicy holds the values of WithTimeout and WithRetry.
+type retryPolicy struct {
+	timeout time.Duration // 0 means no limit
+	retries int
+	backoff time.Duration
+}
+
+// maxRunTime returns how long all calls and backoffs of a run take at most, or 0 for no limit.
+func (p retryPolicy) maxRunTime() time.Duration {
+	const year = 365 * 24 * time.Hour // beyond it, the sum could overflow
+	if p.timeout == 0 || p.timeout > year {
+		return 0
+	}
+	total, backoff := p.timeout, p.backoff
+	for range p.retries {
+		total, backoff = total+backoff+p.timeout, min(2*backoff, maxBackoff)
+	}
+	return total
+}
+
 // jobOption adapts a function to JobOption.
 type jobOption func(*jobOptions)
 
@@ -59,10 +85,6 @@ const minGrace = time.Millisecond
 func WithGrace(d time.Duration) GraceOption { return GraceOption{d} }
 
 func (g GraceOption) applyJob(o *jobOptions) {
-	o.grace, o.errs = g.grace, append(o.errs, g.check())
-}
-
-func (g GraceOption) applyLocker(o *lockerOptions) {
 	o.grace, o.errs = g.grace, append(o.errs, g.check())
 }
 

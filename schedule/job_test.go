@@ -39,13 +39,14 @@ func TestUnusedGrantIsReleased(t *testing.T) {
 		f := newFleet(t, 3)
 		r := f.replica("a", 0)
 		j := r.job("job", everySecond(), 0).(*handle).job
+		h := &hooks{dispatcher: r.dispatcher, job: j, tickets: make(chan *ticket, 1)}
 		for range 2 { // the second claim gets the run lock only if the first released it
 			time.Sleep(time.Second)
-			g, err := j.claimer.Claim(t.Context(), tickAt(time.Now()))
+			lock, err := h.issueTicket(t.Context(), tickAt(time.Now()))
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := j.issueTicket(g).Unlock(t.Context()); err != nil {
+			if err := lock.Unlock(t.Context()); err != nil {
 				t.Error(err)
 			}
 		}

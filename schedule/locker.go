@@ -106,9 +106,41 @@ func NewLocker(c *redlock.Client, opts ...LockerOption) (*Locker, error) {
 		tickLog:  ticklog.NewForLocker(access.Logger),
 		controls: control.NewFollower(access, access.Logger)}
 	l.unbound = unboundLocker{locker: l, spacing: o.spacing}
-	l.binding = binding{locker: l}
-	l.recovery = newLockerRecovery(l, o.missed)
+	l.binding = binding{access: access, newClaimer: l.newClaimer}
+	l.recovery = newLockerRecovery(access, &l.binding, l.controls, l.tickLog, o)
 	return l, nil
+}
+
+func (l *Locker) newClaimer(job string) *claim.Claimer {
+	return &claim.Claimer{Access: l.access, Job: job, Now: l.now, Window: l.window,
+		Abandoned: &l.abandoned, Controls: l.controls}
+}
+
+// Bind tells the Locker which scheduler uses it, so that it can find the scheduled time of each
+// tick. Call it once, before the scheduler starts, and not from within a job. Jobs may be added
+// later.
+//
+// Bind fails with an error that matches redlock.ErrInvalid if the Locker is already bound, or if
+// jobs share a name, have random intervals, or have ticks less than 100 ms apart. A failed call
+// does not bind the Locker. gocron does not show which jobs opt out of the Locker, so add those
+// after Bind.
+//
+// Bind logs a warning for DurationJobs with an interval of an hour or more. Each replica counts
+// such a job from its own start, so a tick is identified by the interval that contains it. The tick
+// runs only if most nodes have kept their data since the start of that interval. With a single
+// Redis that restarts every night, a daily DurationJob may therefore never run. gocron.DailyJob
+// does not have this problem.
+func (l *Locker) Bind(s gocron.Scheduler) error {
+	if s == nil {
+		return fmt.Errorf("schedule: Bind: %w", invalid("the scheduler is nil"))
+	}
+	long, err := l.binding.bind(s, s.Jobs())
+	if err != nil {
+		return fmt.Errorf("schedule: Bind: %w", err)
+	}
+	l.binding.warnOfLongIntervals(long)
+	l.recovery.start()
+	return nil
 }
 
 // Lock is called by gocron for each tick. It blocks until the tick is decided, which takes a few
@@ -193,14 +225,9 @@ func (l *Locker) dueTick(ctx context.Context, name string) (*claim.Claimer, clai
 		if j.interval > 0 {
 			t = t.InInterval(j.interval)
 		}
-		t.Recorder = l.newRecorder(name, t, spec.Describe(j.schedule, times.Due.Location()))
+		t.Recorder = j.newRecorder(t, spec.Describe(j.schedule, times.Due.Location()))
 		return j.claimer, t, nil
 	}
-}
-
-// newRecorder returns the Recorder for a job, given one of its ticks.
-func (l *Locker) newRecorder(job string, t claim.Tick, description string) *claim.Recorder {
-	return claim.NewRecorder(l.access.Engine, job, description, defaultHistory, t.Interval(), t.Grace)
 }
 
 // now returns the time of this machine, which the user's scheduler follows.
@@ -218,41 +245,4 @@ type recordingLock struct {
 func (l *recordingLock) Unlock(ctx context.Context) error {
 	l.once.Do(l.recordEnd)
 	return l.Lock.Unlock(ctx)
-}
-
-// A LockerOption configures a Locker.
-type LockerOption interface{ applyLocker(*lockerOptions) }
-
-type lockerOptions struct {
-	grace   time.Duration // 0 selects the default
-	spacing time.Duration
-	missed  func(TickEvent)
-	errs    []error
-}
-
-// lockerOption adapts a function to LockerOption.
-type lockerOption func(*lockerOptions)
-
-func (f lockerOption) applyLocker(o *lockerOptions) { f(o) }
-
-// DefaultSpacing is the default of WithSpacing.
-const DefaultSpacing = 500 * time.Millisecond
-
-// WithSpacing applies to a Locker without Bind. It sets the minimum time between the starts of two
-// runs of the same job. The default is 500 ms. The value must be longer than the clock skew between
-// replicas, shorter than the job's interval, and at most the client's TTL.
-func WithSpacing(d time.Duration) LockerOption {
-	return lockerOption(func(o *lockerOptions) {
-		o.spacing = d
-		if d <= 0 {
-			o.errs = append(o.errs, invalid("WithSpacing(%v): must be positive", d))
-		}
-	})
-}
-
-// WithMissed sets a function that a bound Locker calls for ticks that no replica ran, or whose runs
-// have no result. It is called like Observer.Missed, but nothing waits for it, so a call can arrive
-// just after the scheduler's Shutdown. By default, or with nil, the client logs a warning instead.
-func WithMissed(missed func(TickEvent)) LockerOption {
-	return lockerOption(func(o *lockerOptions) { o.missed = missed })
 }

@@ -11,39 +11,13 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 )
-
-// Bind tells the Locker which scheduler uses it, so that it can find the scheduled time of each
-// tick. Call it once, before the scheduler starts, and not from within a job. Jobs may be added
-// later.
-//
-// Bind fails with an error that matches redlock.ErrInvalid if the Locker is already bound, or if
-// jobs share a name, have random intervals, or have ticks less than 100 ms apart. A failed call
-// does not bind the Locker. gocron does not show which jobs opt out of the Locker, so add those
-// after Bind.
-//
-// Bind logs a warning for DurationJobs with an interval of an hour or more. Each replica counts
-// such a job from its own start, so a tick is identified by the interval that contains it. The tick
-// runs only if most nodes have kept their data since the start of that interval. With a single
-// Redis that restarts every night, a daily DurationJob may therefore never run. gocron.DailyJob
-// does not have this problem.
-func (l *Locker) Bind(s gocron.Scheduler) error {
-	if s == nil {
-		return fmt.Errorf("schedule: Bind: %w", invalid("the scheduler is nil"))
-	}
-	long, err := l.binding.bind(s, s.Jobs())
-	if err != nil {
-		return fmt.Errorf("schedule: Bind: %w", err)
-	}
-	l.binding.warnOfLongIntervals(long)
-	l.recovery.start()
-	return nil
-}
 
 const (
 	// maxJobListAge is how old the cached job list may be when Lock is called. It is less than the
@@ -57,7 +31,8 @@ const (
 
 // A binding caches the jobs of the gocron scheduler that a Locker is bound to.
 type binding struct {
-	locker *Locker
+	access     bridge.Access
+	newClaimer func(job string) *claim.Claimer
 
 	mu        sync.Mutex       // guards the fields below
 	scheduler gocron.Scheduler // nil before Bind
@@ -118,7 +93,7 @@ func (b *binding) bind(s gocron.Scheduler, jobs []gocron.Job) (long []string, er
 // load replaces the cached jobs. It returns the jobs that have a long interval for the first time.
 // b.mu must be held.
 func (b *binding) load(jobs []gocron.Job) (long []string) {
-	l, old := b.locker, b.jobs
+	old := b.jobs
 	b.jobs, b.loadedAt = make(map[string]boundJob), time.Now()
 	for _, gocronJob := range jobs {
 		name := gocronJob.Name()
@@ -129,9 +104,7 @@ func (b *binding) load(jobs []gocron.Job) (long []string) {
 		}
 		j, known := old[name]
 		if !known {
-			j.claimer = &claim.Claimer{Access: l.access, Job: name, Now: l.now, Window: l.window,
-				Abandoned: &l.abandoned, Controls: l.controls}
-			j.cached = new(cachedTimes)
+			j.claimer, j.cached = b.newClaimer(name), new(cachedTimes)
 		}
 		previous := j.interval
 		j.job, j.schedule = gocronJob, gocronJob.Schedule()
@@ -150,7 +123,7 @@ func (b *binding) warnOfLongIntervals(long []string) {
 	if len(long) == 0 {
 		return
 	}
-	b.locker.access.Logger.Warn("schedule: interval jobs miss a run if most nodes restart during"+
+	b.access.Logger.Warn("schedule: interval jobs miss a run if most nodes restart during"+
 		" the interval; use gocron.DailyJob, a crontab without @every, or schedule.New",
 		"jobs", len(long), "names", long[:min(len(long), ticklog.MaxNames)])
 }
@@ -209,7 +182,7 @@ func (b *binding) find(ctx context.Context, name string, reload bool) (boundJob,
 // is shut down or the client is closed.
 func (b *binding) validJobs() (jobs map[string]boundJob, alive bool) {
 	select {
-	case <-b.locker.access.Done:
+	case <-b.access.Done:
 		return nil, false
 	default:
 	}
@@ -265,4 +238,11 @@ func (j boundJob) dueTimes(ctx context.Context, now func() time.Time) (gocronx.R
 	}
 	j.cached.times = slices.Clone(times.All)
 	return times, nil
+}
+
+// newRecorder returns the job's Recorder, given one of its ticks.
+func (j boundJob) newRecorder(t claim.Tick, description string) *claim.Recorder {
+	c := j.claimer
+	return claim.NewRecorder(c.Access.Engine, c.Job, description, defaultHistory,
+		t.Interval(), t.Grace)
 }

@@ -8,12 +8,14 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/control"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 )
 
 const (
@@ -32,7 +34,11 @@ const (
 // use the Locker at all. A job is therefore scanned only if its Spec yields the same times that
 // gocron lists, and only while gocron calls Lock at those times.
 type lockerRecovery struct {
-	locker      *Locker
+	access      bridge.Access
+	binding     *binding
+	controls    *control.Follower
+	tickLog     *ticklog.Log
+	grace       time.Duration
 	scanner     *recovery.Scanner
 	clock       *gocronx.Clock
 	createdAt   clock.Reading
@@ -56,21 +62,24 @@ type trackedJob struct {
 	mismatch bool      // the Spec yields other times than listed
 }
 
-func newLockerRecovery(l *Locker, missed func(TickEvent)) *lockerRecovery {
-	r := &lockerRecovery{locker: l, clock: gocronx.NewClock(l.access),
-		createdAt: l.access.Clock.Now(), observer: &Observer{Missed: missed},
+func newLockerRecovery(
+	access bridge.Access, b *binding, controls *control.Follower, log *ticklog.Log, o lockerOptions,
+) *lockerRecovery {
+	r := &lockerRecovery{access: access, binding: b, controls: controls, tickLog: log,
+		grace: o.grace, clock: gocronx.NewClock(access),
+		createdAt: access.Clock.Now(), observer: &Observer{Missed: o.missed},
 		jobs: make(map[string]*trackedJob)}
-	r.scanner = recovery.NewScanner(recovery.Config{Access: l.access, Clock: r.clock,
-		Logger: l.access.Logger, ClockLag: lockerClockLag})
+	r.scanner = recovery.NewScanner(recovery.Config{Access: access, Clock: r.clock,
+		Logger: access.Logger, ClockLag: lockerClockLag})
 	r.scanner.SetStart(r.createdAt)
 	return r
 }
 
 // start follows the control records, and schedules the first pass.
 func (r *lockerRecovery) start() {
-	r.stopControls = r.locker.controls.Start(control.Host{
+	r.stopControls = r.controls.Start(control.Host{
 		HasJob: func(ctx context.Context, name string) bool {
-			_, err := r.locker.binding.find(ctx, name, false)
+			_, err := r.binding.find(ctx, name, false)
 			return err == nil
 		}})
 	time.AfterFunc(firstPassDelay, r.pass)
@@ -80,10 +89,10 @@ func (r *lockerRecovery) start() {
 // the scheduler is shut down or the client is closed. gocron does not notify a Locker of its
 // shutdown, so a timer is used instead of a goroutine that would outlive it.
 func (r *lockerRecovery) pass() {
-	bound, alive := r.locker.binding.validJobs()
+	bound, alive := r.binding.validJobs()
 	if !alive {
 		r.stopControls()
-		r.locker.tickLog.FlushMissed()
+		r.tickLog.FlushMissed()
 		return
 	}
 	r.update(bound)
@@ -114,7 +123,7 @@ func (r *lockerRecovery) update(bound map[string]boundJob) {
 	r.mu.Unlock()
 	for _, j := range bound {
 		// gocron lists no times before Start. If a tick is due, Lock will track the job.
-		times, _ := gocronx.FindDue(j.job.NextRuns, r.locker.now())
+		times, _ := gocronx.FindDue(j.job.NextRuns, r.access.Clock.Now().Time())
 		if times.Due.IsZero() && !times.Next.IsZero() {
 			r.track(j, times)
 		}
@@ -152,17 +161,17 @@ func (r *lockerRecovery) claimed(job string, at time.Time, err error) {
 func (r *lockerRecovery) newTrackedJob(j boundJob, times gocronx.RunTimes) *trackedJob {
 	listed := slices.DeleteFunc(slices.Clone(times.All), times.Due.After)
 	listed = listed[:min(len(listed), verifiedTicks)]
-	l, first, second := r.locker, listed[0], time.Time{}
+	first, second := listed[0], time.Time{}
 	if len(listed) > 1 {
 		second = listed[1]
 	}
 	sp := spec.Spec{Schedule: j.schedule, Location: first.Location()}
-	ticks := claim.Template{Grace: l.grace,
-		Recorder: l.newRecorder(j.claimer.Job, claim.NewTick(first, second, l.grace), sp.Description())}
+	ticks := claim.Template{Grace: r.grace,
+		Recorder: j.newRecorder(claim.NewTick(first, second, r.grace), sp.Description())}
 	switch {
 	case j.interval > 0:
 		// Another replica may fire at the very end of the interval that identifies the tick.
-		ticks.Grace = j.interval + claim.NewTick(first, first.Add(j.interval), l.grace).Grace
+		ticks.Grace = j.interval + claim.NewTick(first, first.Add(j.interval), r.grace).Grace
 		sp.Schedule = gocron.DurationJobSchedule{Duration: j.interval}
 		for i, at := range listed {
 			listed[i] = spec.GridFloor(at, j.interval)
@@ -170,7 +179,7 @@ func (r *lockerRecovery) newTrackedJob(j boundJob, times gocronx.RunTimes) *trac
 	case sp.Stride() > 1:
 		sp.Bounds.StartAt = first
 	}
-	host := &lockerHost{missedReporter{observer: r.observer, log: l.tickLog, calls: &r.missedCalls}}
+	host := &lockerHost{missedReporter{observer: r.observer, log: r.tickLog, calls: &r.missedCalls}}
 	return &trackedJob{listed: listed, Job: r.scanner.Adopt(&recovery.Job{Host: host,
 		Claimer: j.claimer, Ticks: ticks, Spec: sp, Unaligned: j.interval > 0})}
 }
@@ -185,7 +194,7 @@ func (r *lockerRecovery) verifyNewJobs() {
 		}
 	}
 	r.mu.Unlock()
-	now := r.locker.now()
+	now := r.access.Clock.Now().Time()
 	for _, t := range unverified {
 		beforeFirst := t.listed[0].Add(-spec.MinInterval / 2)
 		times := t.Spec.PastTimes(beforeFirst, now).All()
@@ -203,7 +212,7 @@ func (r *lockerRecovery) verifyNewJobs() {
 func (r *lockerRecovery) scannableJobs() (jobs []*recovery.Job) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	overdue := r.locker.now().Add(-spec.MinInterval / 2)
+	overdue := r.access.Clock.Now().Time().Add(-spec.MinInterval / 2)
 	for _, t := range r.jobs {
 		if t.verified && !t.mismatch && (t.nextLock.IsZero() || t.nextLock.After(overdue)) {
 			jobs = append(jobs, t.Job)

@@ -51,7 +51,7 @@ func TestLostRequestIsReportedSoon(t *testing.T) {
 			_, err := Rerun(context.Background(), r.client, "job", r.fleet.at(2*time.Minute))
 			return err
 		}, lostReportWithin},
-		"RunNow": {func(r *replica) error { return r.findJob("job").handle.RunNow() },
+		"RunNow": {func(r *replica) error { return r.registry.newHandle(r.jobs.findJob("job")).RunNow() },
 			lostReportWithin + 20*second},
 	} {
 		t.Run(name, func(t *testing.T) {

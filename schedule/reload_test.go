@@ -81,13 +81,13 @@ func TestRunOfARemovedJobDoesNotCountForItsSuccessor(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		r := f.deploy("a", twoPast(), time.Hour)
 		f.sleepUntil(3 * time.Minute)
-		old := r.findJob("job").handle
+		old := r.registry.newHandle(r.jobs.findJob("job"))
 		if err := r.Remove("job"); err != nil {
 			t.Fatal(err)
 		}
 		r.job("job", twoPast(), 0)
 		oldRuns, _ := old.IsRunning()
-		newRuns, _ := r.findJob("job").handle.IsRunning()
+		newRuns, _ := r.registry.newHandle(r.jobs.findJob("job")).IsRunning()
 		if listed := r.Jobs()[0].Running; !oldRuns || newRuns || listed {
 			t.Errorf("got old %v, new %v, in Jobs %v; want only old to run", oldRuns, newRuns, listed)
 		}

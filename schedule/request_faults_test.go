@@ -137,7 +137,7 @@ func TestSupersededRequestNeitherRunsAgainNorIsNotStarted(t *testing.T) {
 		time.Sleep(time.Second)
 		f.wantRuns(2)
 		f.rerunOnOneNode(a, 0)
-		f.replica("b", fails).serveRequest(first)
+		f.replica("b", fails).server.serveRequest(first)
 		slow.disconnect(false)
 		f.wantError((<-done).err, ErrTickTaken)
 		time.Sleep(time.Minute)
@@ -158,7 +158,7 @@ func TestRequestKeepsLastCopyOfPossibleRun(t *testing.T) {
 		f.nodes[1].RestartEmpty()
 		time.Sleep(time.Minute)
 		a.links[2].Faults().DelayReplies(fakenode.Fixed(time.Millisecond)) // the claim hears node 0
-		a.serveRequest(f.rerunRequest(stale))
+		a.server.serveRequest(f.rerunRequest(stale))
 		time.Sleep(time.Minute)
 		f.wantRuns(2)
 		f.rerun() // a request that names the rerun is not blocked

@@ -161,7 +161,7 @@ func TestSurvivorNeedsNoOwnerAndNoWatcher(t *testing.T) {
 				f.sleepUntil(c.diesAt)
 				before := len(f.record.Runs(""))
 				survivor := slices.IndexFunc(all, func(r *replica) bool {
-					j := r.findJob("job")
+					j := r.jobs.findJob("job")
 					return !j.claimer.Rank.Watches() && j.active.Load() == 0
 				})
 				for _, r := range slices.Delete(all, survivor, survivor+1) {
@@ -217,7 +217,7 @@ func TestSkimmedTickStaysClosedAfterALossOfData(t *testing.T) {
 		f.nodes.Node(2).Stop() // it keeps the schedule, and lacks the result
 		f.sleepUntil(2*time.Minute + 5*second)
 		f.stop(slices.DeleteFunc(slices.Clone(d.replicas), func(r *replica) bool {
-			return r.findJob("job").recovery.LeftToWatchers()
+			return r.jobs.findJob("job").recovery.LeftToWatchers()
 		}))
 		f.powerCut(second, 2)
 		time.Sleep(time.Minute)

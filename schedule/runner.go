@@ -5,11 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"runtime/debug"
-	"slices"
-	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,9 +13,14 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/control"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/slots"
 	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 )
+
+// settleTime is how long Shutdown still waits after its context has ended.
+const settleTime = time.Second
 
 // A runner executes all runs of a Scheduler: ticks, catch-up runs, further attempts and manual
 // runs. It calls the job's function, stores and reports the result, and releases the run lock.
@@ -28,6 +29,9 @@ type runner struct {
 	log      *slog.Logger
 	tickLog  *ticklog.Log
 	observer *Observer
+	controls *control.Follower
+	retrier  retrier
+	counted  *slots.Pool // under gocron's limit, it counts the runs that did not wait for a slot
 
 	ctx    context.Context // canceling it cancels all runs
 	cancel context.CancelCauseFunc
@@ -37,23 +41,20 @@ type runner struct {
 	loggedFirst atomic.Bool // a tick has run successfully
 }
 
-func newRunner(
-	clock *gocronx.Clock, log *slog.Logger, tickLog *ticklog.Log, observer *Observer,
-) *runner {
-	r := &runner{clock: clock, log: log, tickLog: tickLog, observer: observer}
-	r.ctx, r.cancel = context.WithCancelCause(context.Background())
-	return r
-}
-
 // start takes over a grant and runs it in a new goroutine. The returned channel receives the run's
 // error, however the run ends. If proceed is not nil, the run first waits for a value from it, and
 // is recorded as failed instead if that value is false.
 //
-// The caller must not have left Scheduler.claims yet: Shutdown waits for the runs only after the
+// The caller must not have left lifecycle.claims yet: Shutdown waits for the runs only after the
 // last claim has ended.
 func (r *runner) start(j *job, g *claim.Grant, proceed <-chan bool) <-chan error {
 	r.grants.enter()
-	j.occupySlot(g)
+	if g.Slot == nil && r.counted != nil {
+		g.Slot = r.counted.Occupy()
+	}
+	if g.Slot != nil {
+		j.newestRun.Store(g)
+	}
 	done := make(chan error, 1)
 	go func() {
 		if proceed == nil || <-proceed {
@@ -73,7 +74,7 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		Missed: g.Missed, Rerun: g.Rerun}
 	event := TickEvent{Tick: tick, Votes: g.Votes, Claim: g.Took, Late: r.clock.Now().Sub(g.At)}
 	ctx, cancel := r.newContext(g.Lock)
-	untrack := j.scheduler.controls.Track(j.name, g.FirstFencing, cancel)
+	untrack := r.controls.Track(j.name, g.FirstFencing, cancel)
 	if g.Repeatable {
 		j.recovery.AttemptStarted(g.At)
 	}
@@ -100,7 +101,7 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		j.releaseSlot(g)
 		g.AwaitResult() // the process may end as soon as Shutdown returns
 		if j.row != nil && j.isDeleted() {
-			j.scheduler.rows.Deleted(j.name) // the result has listed the job again
+			j.row.source.Deleted(j.name) // the result has listed the job again
 		}
 		r.grants.leave()
 		j.recovery.RunEnded(g)
@@ -113,7 +114,7 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		event.Err = context.Cause(ctx)
 		return
 	}
-	event.Err = j.callWithRetries(ctx, g, tick, &event.Retries)
+	event.Err = r.retrier.callWithRetries(ctx, j, g, tick, &event.Retries)
 }
 
 // storeResult sends the result of a run to the nodes. An interrupted repeatable run gets no result,
@@ -250,54 +251,4 @@ func (c *runContext) Err() error {
 func (c *runContext) Done() <-chan struct{} {
 	_ = c.lockCtx.Err()
 	return c.Context.Done()
-}
-
-// runningJobs has the start times of the runs in progress by job name, including runs of removed
-// jobs.
-type runningJobs struct {
-	mu   sync.Mutex // guards runs
-	runs map[string][]time.Time
-}
-
-func (r *runningJobs) add(job string, began time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.runs == nil {
-		r.runs = make(map[string][]time.Time)
-	}
-	r.runs[job] = append(r.runs[job], began)
-}
-
-func (r *runningJobs) remove(job string, began time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	i := slices.Index(r.runs[job], began)
-	if r.runs[job] = slices.Delete(r.runs[job], i, i+1); len(r.runs[job]) == 0 {
-		delete(r.runs, job)
-	}
-}
-
-// longest returns how long the oldest run of a job has been in progress, if there is one.
-func (r *runningJobs) longest(job string) (time.Duration, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if runs := r.runs[job]; len(runs) > 0 {
-		return time.Since(runs[0]), true
-	}
-	return 0, false
-}
-
-// names lists the jobs for an error message, and shortens a long list.
-func (r *runningJobs) names() string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var names []string
-	for _, job := range slices.Sorted(maps.Keys(r.runs)) {
-		if len(names) == ticklog.MaxNames {
-			names = append(names, fmt.Sprintf("and %d more", len(r.runs)-ticklog.MaxNames))
-			break
-		}
-		names = append(names, safetext.Quoted(job))
-	}
-	return strings.Join(names, ", ")
 }

@@ -8,15 +8,12 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
-	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/control"
@@ -24,6 +21,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 	"github.com/quorumlock/quorumlock/schedule/internal/roster"
 	"github.com/quorumlock/quorumlock/schedule/internal/slots"
+	"github.com/quorumlock/quorumlock/schedule/internal/source"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 )
@@ -32,60 +30,39 @@ import (
 // own Scheduler with New and adds the same jobs. A Scheduler cannot be restarted after Shutdown.
 // Its methods may be called concurrently.
 type Scheduler struct {
-	client    *redlock.Client
-	access    bridge.Access
-	log       *slog.Logger
-	tickLog   *ticklog.Log
-	observer  *Observer
-	location  *time.Location
-	dstPolicy gocron.DaylightSavingsTimePolicy
-	ticksWait bool // WithConcurrency is set
+	client  *redlock.Client
+	access  bridge.Access
+	log     *slog.Logger
+	tickLog *ticklog.Log
 
+	life     *lifecycle
 	clock    *gocronx.Clock    // follows the nodes' clocks
 	gocron   gocron.Scheduler  // fires the ticks
-	window   *window.Window    // limits concurrent claims
 	slots    *slots.Pool       // limits concurrent runs
-	runner   *runner           // runs the ticks that this replica has won
 	scanner  *recovery.Scanner // finds missed and lost ticks
 	controls *control.Follower // pauses, cancels and requests from operators
 	roster   *roster.Roster    // ranks this replica among the others; nil with gocron's limit
-	rows     *rowHost          // follows the Source; nil if there is none
 
-	startupReads chan struct{} // one element for each job that a startup tick is reading
+	// The parts of this package. None of them knows the Scheduler.
+	jobs         *jobTable
+	parser       *parser
+	times        *timetable
+	runner       *runner
+	dispatcher   *dispatcher
+	startupTicks *startupTicks
+	registry     *registry
+	rows         *rowHost // nil without a Source
+	server       requestServer
 
-	abandoned  claim.Abandoned // claims of all jobs that did not start their tick
-	clockAsked atomic.Bool     // an Add has asked the nodes for their time
-	shared     atomic.Value    // see bridge.Scheduler
+	clockAsked atomic.Bool  // an Add has asked the nodes for their time
+	shared     atomic.Value // see bridge.Scheduler
 
-	// What Shutdown cancels or waits for.
-	claimCtx     context.Context // canceled when Shutdown begins
-	cancelClaims context.CancelFunc
-	claims       inflight
-	missedCalls  inflight        // calls of Observer.Missed
 	drainCtx     context.Context // ends when the context of any call of Shutdown ends
 	cancelDrain  context.CancelCauseFunc
-	drained      chan struct{}  // closed when gocron no longer needs to wait for runs
-	background   sync.WaitGroup // clock, scanner, announcements and startup ticks
 	stopControls func()
 	stopped      chan struct{} // closed when Shutdown has finished
 	shutdownErr  error         // set before stopped is closed
-
-	mu            sync.Mutex // guards the fields below
-	state         schedulerState
-	startedAt     clock.Reading   // when Start was called
-	gocronStarted chan struct{}   // closed when gocron has started
-	jobs          map[string]*job // a nil job reserves the name for an Add in progress
-	scanned       []*recovery.Job // the result of recoveryJobs; nil after jobs has changed
-	retired       nameSet         // jobs that have retired and were not removed since
 }
-
-type schedulerState uint8
-
-const (
-	stateNew schedulerState = iota
-	stateStarted
-	stateShutDown
-)
 
 // New returns a Scheduler that uses the client's nodes. It does not block, and no job runs before
 // Start. Operators can act on a job from Add on: to deploy a job paused, call Pause between Add and
@@ -109,15 +86,9 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 	if err := errors.Join(o.errs...); err != nil {
 		return nil, fmt.Errorf("schedule: New: %w", err)
 	}
-	s := &Scheduler{
-		access: access, log: o.logger, tickLog: ticklog.New(o.logger), observer: o.observer,
-		location: o.location, dstPolicy: gocronx.GlobalDSTPolicy(o.gocron),
-		ticksWait: o.concurrency > 0, slots: slots.New(cmp.Or(o.concurrency, gocronx.Limit(o.gocron))),
-		window: claim.NewWindow(access.NodeTimeout), jobs: make(map[string]*job),
-		gocronStarted: make(chan struct{}), drained: make(chan struct{}),
-		startupReads: make(chan struct{}, maxStartupReads),
-		stopped:      make(chan struct{}), client: c, clock: gocronx.NewClock(access),
-	}
+	s := &Scheduler{client: c, access: access, log: o.logger, tickLog: ticklog.New(o.logger),
+		life: newLifecycle(), clock: gocronx.NewClock(access), stopped: make(chan struct{}),
+		slots: slots.New(cmp.Or(o.concurrency, gocronx.Limit(o.gocron)))}
 	var err error
 	s.gocron, err = gocron.NewScheduler(append(slices.Clone(o.gocron),
 		gocron.WithLocation(o.location), gocron.WithClock(s.clock))...)
@@ -129,61 +100,46 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 	}
 	s.warnOfLongMaxTTL()
 	s.controls = control.NewFollower(access, s.log)
-	s.runner = newRunner(s.clock, s.log, s.tickLog, s.observer)
 	s.scanner = recovery.NewScanner(recovery.Config{Access: access, Clock: s.clock, Logger: s.log,
 		Slots: s.slots, ClockLag: 1})
-	if o.source != nil {
-		s.rows = newRowHost(s, o.source, o.every)
-	}
-	s.claimCtx, s.cancelClaims = context.WithCancel(context.Background())
 	if gocronx.Limit(o.gocron) == 0 { // a tick that waits for its turn would take one of gocron's slots
-		s.roster = roster.New(s.claimCtx, access)
+		s.roster = roster.New(s.life.ctx, access)
 	}
 	s.drainCtx, s.cancelDrain = context.WithCancelCause(context.Background())
-	s.stopControls = s.controls.Start(control.Host{Serve: s.serveRequest,
-		HasJob: func(_ context.Context, name string) bool { return s.findOrLookUp(name) != nil }})
+	s.assemble(o)
+	s.server = requestServer{s.life, s.jobs, s.rows, s.controls, s.dispatcher}
+	s.stopControls = s.controls.Start(
+		control.Host{Serve: s.server.serveRequest, HasJob: s.server.hasJob})
 	return s, nil
 }
 
-// Start starts running ticks. It first asks the nodes for their time, so it may block for
-// NodeTimeout. A second call does nothing, and neither does a call after Shutdown.
-//
-// A tick may have been due just before Start, for example while all replicas were being replaced.
-// Start runs the newest such tick of each job if all of the following hold:
-//
-//   - The tick is still within its Grace.
-//   - No replica has run it.
-//   - The nodes already stored this schedule for the job. So a new job does not run when it is
-//     first deployed.
-//
-// gocron's monitors and listeners do not see such a run.
-//
-// No tick can run until a majority of the nodes answers. In the meantime the Scheduler logs the
-// reason once a minute, calls Observer.Skipped for each tick that it misses, and computes NextRun
-// from this machine's clock.
-func (s *Scheduler) Start() {
-	s.mu.Lock()
-	if s.state != stateNew {
-		s.mu.Unlock()
-		return
+// assemble creates the parts of the Scheduler. Each uses only parts that are created before it.
+func (s *Scheduler) assemble(o options) {
+	s.jobs = &jobTable{jobs: make(map[string]*job)}
+	s.parser = &parser{clock: s.clock, location: o.location,
+		dstPolicy: gocronx.GlobalDSTPolicy(o.gocron), isAdded: s.jobs.isAdded}
+	s.times = &timetable{life: s.life, clock: s.clock, location: o.location}
+	s.runner = &runner{clock: s.clock, log: s.log, tickLog: s.tickLog, observer: o.observer,
+		controls: s.controls, retrier: retrier{shutdown: s.life.ctx, clock: s.clock, log: s.log}}
+	s.runner.ctx, s.runner.cancel = context.WithCancelCause(context.Background())
+	if gocronx.Limit(o.gocron) > 0 {
+		s.runner.counted = s.slots
 	}
-	s.state, s.startedAt = stateStarted, s.access.Clock.Now()
-	up := &startup{scheduler: s, began: s.startedAt, reported: s.startedAt}
-	s.background.Add(1)
-	s.mu.Unlock()
-	up.syncClock()
-	synced := s.clock.Synced()
-	if synced {
-		up.finish()
+	s.dispatcher = &dispatcher{life: s.life, clock: s.clock, jobs: s.jobs, times: s.times,
+		runner: s.runner, slots: s.slots, ticksWait: o.concurrency > 0,
+		log: s.log, tickLog: s.tickLog, observer: o.observer}
+	s.startupTicks = &startupTicks{s.dispatcher, make(chan struct{}, maxStartupReads)}
+	announcer := recovery.NewRowAnnouncer()
+	s.registry = &registry{access: s.access, life: s.life, clock: s.clock, jobs: s.jobs,
+		times: s.times, gocron: s.gocron, scanner: s.scanner, announcer: announcer,
+		dispatcher: s.dispatcher, startupTicks: s.startupTicks,
+		controls: s.controls, roster: s.roster, window: claim.NewWindow(s.access.NodeTimeout)}
+	if o.source != nil {
+		s.rows = &rowHost{access: s.access, life: s.life, clock: s.clock, log: s.log, parser: s.parser,
+			jobs: s.jobs, registry: s.registry, announcer: announcer, unlister: source.NewUnlister()}
+		s.rows.Follower = source.NewFollower(source.Config[Job]{Read: o.source, Every: o.every,
+			Host: s.rows, Now: s.clock.Now, Logger: s.log})
 	}
-	go func() {
-		defer s.background.Done()
-		if !synced {
-			up.awaitMajority()
-			up.finish()
-		}
-		s.clock.Run(s.claimCtx)
-	}()
 }
 
 // A JobInfo describes a job on this replica.
@@ -201,43 +157,18 @@ func (s *Scheduler) Jobs() []JobInfo {
 	if s == nil {
 		return nil
 	}
-	all := s.allJobs()
+	all := s.jobs.allJobs()
 	jobs := slices.Grow([]JobInfo(nil), len(all))
 	for _, j := range all {
-		info := JobInfo{Name: j.name, Tags: slices.Clone(j.handle.Tags()),
+		info := JobInfo{Name: j.name, Tags: slices.Clone(j.gocron.Tags()),
 			Schedule: j.spec.Description(), Running: j.active.Load() > 0}
-		if next := j.handle.upcoming(1); len(next) > 0 {
+		if next := s.times.upcoming(j, 1); len(next) > 0 {
 			info.Next = next[0].UTC()
 		}
 		jobs = append(jobs, info)
 	}
 	slices.SortFunc(jobs, func(a, b JobInfo) int { return strings.Compare(a.Name, b.Name) })
 	return jobs
-}
-
-// allJobs returns the current jobs, in no particular order.
-func (s *Scheduler) allJobs() (jobs []*job) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, j := range s.jobs {
-		if j != nil {
-			jobs = append(jobs, j)
-		}
-	}
-	return jobs
-}
-
-// findJob returns the job with the given name, or nil.
-func (s *Scheduler) findJob(name string) *job {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.jobs[name]
-}
-
-func (s *Scheduler) currentState() schedulerState {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.state
 }
 
 // warnOfLongMaxTTL warns if the quarantine after a restart of Redis outlasts the default Grace.

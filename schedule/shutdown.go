@@ -4,12 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sync"
 	"time"
 )
-
-// settleTime is how long Shutdown still waits after its context has ended.
-const settleTime = time.Second
 
 // Shutdown stops the scheduler. The replica stops claiming ticks, and immediately releases claims
 // that it has not committed, so that other replicas run those ticks. The client stays open.
@@ -25,19 +21,16 @@ func (s *Scheduler) Shutdown(ctx context.Context) error {
 	if ctx == nil {
 		return fmt.Errorf("schedule: Shutdown: %w", invalid("the context is nil"))
 	}
-	s.mu.Lock()
-	previous := s.state
-	s.state = stateShutDown
-	s.mu.Unlock()
+	previous := s.life.markShutDown()
 	defer context.AfterFunc(ctx, func() { s.cancelDrain(ctx.Err()) })()
 	if previous == stateShutDown {
 		<-s.stopped
 		return s.shutdownErr
 	}
-	claimsDone := s.claims.close()
-	s.cancelClaims()
+	claimsDone := s.life.claims.close()
+	s.life.cancel()
 	if previous == stateStarted {
-		<-s.gocronStarted
+		<-s.life.gocronStarted
 	}
 	<-claimsDone
 	missedErr := make(chan error, 1)
@@ -45,9 +38,9 @@ func (s *Scheduler) Shutdown(ctx context.Context) error {
 	runsErr := s.runner.drain(s.drainCtx)
 	s.shutdownErr = cmp.Or(runsErr, <-missedErr)
 	s.stopControls() // after the last run, so that Cancel also works during Shutdown
-	close(s.drained)
+	close(s.life.drained)
 	_ = s.gocron.Shutdown()
-	s.background.Wait()
+	s.life.background.Wait()
 	s.tickLog.Flush()
 	close(s.stopped)
 	return s.shutdownErr
@@ -55,7 +48,7 @@ func (s *Scheduler) Shutdown(ctx context.Context) error {
 
 // drainMissedCalls waits for calls of Observer.Missed, with the same time limit as for runs.
 func (s *Scheduler) drainMissedCalls() error {
-	done := s.missedCalls.close()
+	done := s.life.missedCalls.close()
 	select {
 	case <-done:
 		return nil
@@ -68,46 +61,4 @@ func (s *Scheduler) drainMissedCalls() error {
 		return fmt.Errorf("schedule: Shutdown: Observer.Missed has not returned: %w",
 			context.Cause(s.drainCtx))
 	}
-}
-
-// inflight counts operations in progress. Unlike a sync.WaitGroup, it can be closed to new ones.
-type inflight struct {
-	mu     sync.Mutex // guards the fields below
-	count  int
-	closed bool
-	done   chan struct{} // created by close
-}
-
-// enter registers an operation, or returns false after close. If it returns true, the caller must
-// call leave.
-func (f *inflight) enter() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.closed {
-		return false
-	}
-	f.count++
-	return true
-}
-
-func (f *inflight) leave() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.count--
-	if f.count == 0 && f.closed {
-		close(f.done)
-	}
-}
-
-// close rejects new operations, and returns a channel that is closed when the last one has left.
-// It must be called only once.
-func (f *inflight) close() <-chan struct{} {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.closed = true
-	f.done = make(chan struct{})
-	if f.count == 0 {
-		close(f.done)
-	}
-	return f.done
 }

@@ -278,7 +278,7 @@ func TestInvalidRowsAreListedWithReasons(t *testing.T) {
 		}
 		d.must(r.Remove("added"))
 		d.must(Refresh(context.Background(), d.operator))
-		if time.Sleep(2 * second); r.findRow("added") == nil || r.Remove("added") == nil {
+		if time.Sleep(2 * second); r.jobs.findRow("added") == nil || r.Remove("added") == nil {
 			t.Error("want the row to take the name that Remove has freed, and to keep it")
 		}
 	})
@@ -452,10 +452,10 @@ func BenchmarkSource(b *testing.B) {
 				_, _ = s.rows.Await(b.Context(), rows[0].Name, false)
 				time.Sleep(second)
 			})
-			old, began := s.findJob(rows[0].Name), time.Now()
+			old, began := s.jobs.findJob(rows[0].Name), time.Now()
 			edit()
 			_ = Refresh(b.Context(), c)
-			for s.findJob(old.name) == old && time.Since(began) < time.Minute {
+			for s.jobs.findJob(old.name) == old && time.Since(began) < time.Minute {
 				time.Sleep(time.Millisecond)
 			}
 			b.ReportMetric(time.Since(began).Seconds()*1e3, "refresh-ms")

@@ -15,7 +15,7 @@ var retryMutants = []Mutant{
 		Name:    "Shutdown waits for a backoff",
 		Rule:    "Shutdown ends a backoff immediately",
 		File:    "schedule/retry.go",
-		Old:     "case <-s.claimCtx.Done():",
+		Old:     "case <-r.shutdown.Done():",
 		New:     "",
 		Package: "./schedule",
 		Run:     "^(TestShutdownInBackoffFailsTheRun)$",

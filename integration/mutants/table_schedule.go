@@ -263,7 +263,7 @@ var scheduleMutants = []Mutant{
 	{
 		Name:    "WithStopAt is ignored",
 		Rule:    "no tick runs at or after WithStopAt",
-		File:    "schedule/handle.go",
+		File:    "schedule/timetable.go",
 		Old:     "if !at.Before(stopAt) {",
 		New:     "if at.IsZero() {",
 		Package: "./schedule",
@@ -339,8 +339,8 @@ var specMutants = []Mutant{
 	{
 		Name:    "a reloaded job has its own abandoned claims",
 		Rule:    "an unconfirmed report outlives Remove and Add",
-		File:    "schedule/job.go",
-		Old:     "&s.abandoned",
+		File:    "schedule/registry.go",
+		Old:     "&r.abandoned",
 		New:     "new(claim.Abandoned)",
 		Package: "./schedule",
 		Run:     "^(TestReloadKeepsAnUnconfirmedReport)$",

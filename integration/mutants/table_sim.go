@@ -5,7 +5,7 @@ var simMutants = []Mutant{
 	{
 		Name:    "actions know only stored jobs, simulated operator",
 		Rule:    "no action refuses a live job as unknown",
-		File:    "schedule/control.go",
+		File:    "schedule/action.go",
 		Old:     "err = a.askReplicas(ctx)",
 		New:     "err = ErrUnknownJob",
 		Package: "./schedule/internal/ticksim",
@@ -91,8 +91,8 @@ var simMutants = []Mutant{
 	{
 		Name:    "no read before the claim, simulated table",
 		Rule:    "no tick runs at a time that its row has lost",
-		File:    "schedule/rows.go",
-		Old:     "validUntil, err := s.rows.Await(inTime, j.name, t.InSlot)",
+		File:    "schedule/claim.go",
+		Old:     "validUntil, err := j.row.source.Await(inTime, j.name, t.InSlot)",
 		New:     "_ = inTime\n\tvalidUntil, err := time.Now().Add(time.Hour), error(nil)",
 		Package: "./schedule/internal/ticksim",
 		Run:     "^TestTable$",

@@ -5,8 +5,8 @@ var sourceMutants = []Mutant{
 	{
 		Name:    "a row is claimed without being read",
 		Rule:    "a stale replica does not run an old time",
-		File:    "schedule/rows.go",
-		Old:     "validUntil, err := s.rows.Await(inTime, j.name, t.InSlot)",
+		File:    "schedule/claim.go",
+		Old:     "validUntil, err := j.row.source.Await(inTime, j.name, t.InSlot)",
 		New:     "_ = inTime\n\tvalidUntil, err := time.Now().Add(time.Hour), error(nil)",
 		Package: "./schedule",
 		Run:     "^(TestTicksFollowTheRow)$",
@@ -14,7 +14,7 @@ var sourceMutants = []Mutant{
 	{
 		Name:    "the answer about a row never expires",
 		Rule:    "a claim ends with the validity of its lookup",
-		File:    "schedule/rows.go",
+		File:    "schedule/claim.go",
 		Old:     "context.WithDeadline(ctx, validUntil)",
 		New:     "context.WithDeadline(ctx, validUntil.Add(time.Hour))",
 		Package: "./schedule",

@@ -1,0 +1,174 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/slots"
+	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
+)
+
+// A dispatcher claims ticks, and passes those that it wins to the runner. Every run starts in
+// startDue, startLate or startRequest, whose callers must have entered lifecycle.claims.
+type dispatcher struct {
+	life      *lifecycle
+	clock     *gocronx.Clock
+	jobs      *jobTable
+	times     *timetable
+	runner    *runner
+	slots     *slots.Pool
+	ticksWait bool // WithConcurrency is set
+
+	log      *slog.Logger
+	tickLog  *ticklog.Log
+	observer *Observer
+}
+
+// A dueTick is a tick that may still start on time.
+type dueTick struct {
+	claim.Tick
+	job     *job
+	dueHere bool        // it was due after Start and after the job was added
+	proceed <-chan bool // see runner.start; nil unless gocron has fired the tick
+}
+
+// startDue claims a tick and starts its run; see runner.start. A failed claim is reported only if
+// the tick was due here: an earlier tick may have run before the nodes lost their data.
+func (d *dispatcher) startDue(ctx context.Context, t dueTick) (done <-chan error, err error) {
+	var pool *slots.Pool
+	if d.ticksWait || t.proceed == nil && d.slots.Limited() { // gocron limits only what it fires
+		pool = d.slots
+	}
+	j := t.job
+	g, err := j.claimOnTime(ctx, t.Tick, pool)
+	taken := errors.Is(err, ErrTickTaken)
+	if err == nil || taken && !j.claimer.Rank.HasPeers() { // a peek does not read the nodes' clocks
+		d.clock.ClaimAnswered()
+	} else {
+		d.clock.Correct()
+	}
+	if err == nil || taken {
+		d.tickLog.Decided(t.At)
+	}
+	switch {
+	case err == nil:
+		j.recovery.Claimed(t.At, nil)
+		return d.runner.start(j, g, t.proceed), nil
+	case t.dueHere:
+		d.reportSkipped(j, t.At, false, err)
+	default:
+		d.tickLog.Debug("schedule: tick from before startup not run here", j.name, t.At, err)
+	}
+	return nil, err
+}
+
+// startUnfired calls startDue for a tick that gocron has not fired. As in gocron, the claim's
+// context ends when the job is removed.
+func (d *dispatcher) startUnfired(t dueTick) {
+	ctx, cancel := context.WithCancel(d.life.ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-t.job.removed:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	_, _ = d.startDue(ctx, t) // it has reported the error
+}
+
+// startLate starts a run that a late claim has won.
+func (d *dispatcher) startLate(j *job, g *claim.Grant) { d.runner.start(j, g, nil) }
+
+// requestHere is like request, for RunNow.
+func (d *dispatcher) requestHere(j *job) bool {
+	return d.request(j, claim.NewManualRequest(j.name, d.clock.Now()), false)
+}
+
+// request calls startRequest in a new goroutine. It returns false during Shutdown.
+func (d *dispatcher) request(j *job, req script.Control, stored bool) bool {
+	if !d.life.claims.enter() {
+		return false
+	}
+	go func() {
+		defer d.life.claims.leave()
+		d.startRequest(j, req, stored)
+	}()
+	return true
+}
+
+// startRequest claims a manual run or a rerun, and starts it. If the request is stored on the
+// nodes, a failed claim is not reported: usually another replica has the run, and otherwise the
+// operator gets the error.
+func (d *dispatcher) startRequest(j *job, req script.Control, stored bool) {
+	if j.row != nil {
+		if j = d.currentJob(j); j == nil {
+			return
+		}
+	}
+	var g *claim.Grant
+	var err error
+	t := j.ticks.RequestTick(req, d.times.recordTTL(j))
+	if stored {
+		g, err = j.claimer.ClaimRequest(d.life.ctx, req, t, j.isDeleted)
+		d.logRequest(req, err)
+	} else if g, err = j.claimer.ClaimManual(d.life.ctx, req, t); err != nil {
+		d.reportSkipped(j, t.At, true, err)
+	}
+	j.recovery.Watch() // whichever replica has the run may die
+	if err == nil {
+		d.runner.start(j, g, nil)
+	}
+}
+
+func (d *dispatcher) logRequest(req script.Control, err error) {
+	attrs := []any{"job", safetext.Text(req.Job), "at", time.UnixMilli(req.At).UTC(),
+		"kind", string(req.Kind), "by", safetext.Text(req.By)}
+	if err != nil {
+		d.log.Debug("schedule: request not served by this replica",
+			append(attrs, "reason", safetext.ShortError(err))...)
+		return
+	}
+	d.log.Info("schedule: starting a run that an operator requested", attrs...)
+}
+
+// currentJob reads the row for an operator's request, and returns its job. It returns nil if the
+// row is gone, or if the Source has not answered by the request's longest deadline.
+func (d *dispatcher) currentJob(j *job) *job {
+	ctx, cancel := context.WithTimeout(d.life.ctx, requestTTL)
+	defer cancel()
+	for {
+		if _, err := j.row.source.Await(ctx, j.name, false); err == nil {
+			return d.jobs.findRow(j.name)
+		}
+		if !claim.Sleep(ctx, time.Second) {
+			return nil
+		}
+	}
+}
+
+// reportSkipped reports a tick or a manual run that this replica does not run.
+func (d *dispatcher) reportSkipped(j *job, at time.Time, manual bool, err error) {
+	if errors.Is(err, claim.ErrTurnCanceled) {
+		return
+	}
+	if j.row != nil && j.isRemoved() {
+		return // the tick no longer exists, or belongs to the row's next job
+	}
+	tick := Tick{Job: j.name, At: at.UTC(), Attempt: 1, Manual: manual}
+	if !manual {
+		j.recovery.Claimed(tick.At, err)
+	}
+	d.tickLog.NotRun(tick.Job, tick.At, err)
+	if errors.Is(err, claim.ErrTickWaits) { // this replica may still run it
+		return
+	}
+	j.noteQuorumFailure(tick, err)
+	d.observer.skipped(TickEvent{Tick: tick, Err: err})
+}

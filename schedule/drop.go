@@ -1,0 +1,74 @@
+package schedule
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+)
+
+// DropCatchUp drops the missed ticks of a job that wait for a catch-up run; see TickRecord.Waiting.
+// It works during a pause. A replica closes those ticks as missed and reports them, and no replica
+// catches them up. Only Rerun can still run one. A catch-up run in progress continues; see Cancel.
+// Ticks that are missed later are caught up as usual. A tick waits only after a replica has found
+// that it was missed. So if all replicas are down, call Pause, start a replica, and then drop.
+//
+// DropCatchUp returns the dropped ticks, oldest first, or none if no tick waits. It blocks until a
+// replica has closed them, for at most 20 s or three quarters of the time that ctx has left. After
+// that its error matches context.DeadlineExceeded, and the next replica that has the job drops the
+// ticks, unless a replica of an earlier version runs them first. Otherwise it fails like Pause.
+func DropCatchUp(ctx context.Context, c *redlock.Client, job string) (dropped []Tick, err error) {
+	err = act(ctx, c, "drop the catch-up of", job, func(a *action) error {
+		waiting := a.history.Waiting
+		if len(waiting) == 0 {
+			return nil
+		}
+		err := a.write(ctx, script.Control{ControlKey: a.key(script.ControlDrop),
+			Version: max(a.now.UnixMicro(), a.snapshot.Drop().Version+1),
+			Expires: a.now.Add(quorum.ControlRetention).UnixMilli(),
+			Since:   waiting[0].UnixMilli(), Until: waiting[len(waiting)-1].UnixMilli() + 1})
+		if err == nil {
+			dropped, err = a.awaitDrop(ctx, waiting)
+		}
+		return err
+	})
+	return dropped, err
+}
+
+// awaitDrop polls the nodes until none of the ticks waits. It returns those that no replica has
+// started in the meantime.
+func (a *action) awaitDrop(ctx context.Context, waiting []time.Time) (ticks []Tick, err error) {
+	for _, at := range waiting {
+		ticks = append(ticks, Tick{Job: a.job, At: at})
+	}
+	giveUp := time.Now().Add(withinDeadline(ctx, requestTTL))
+	for wait := minAnswerDelay; ; wait = min(2*wait, maxAnswerDelay) {
+		if err := a.read(ctx); err != nil {
+			return nil, outcomeUnknown(err)
+		}
+		pending := false
+		for _, t := range a.history.Ticks {
+			switch i := slices.IndexFunc(ticks, func(w Tick) bool { return w.At.Equal(t.At) }); {
+			case i < 0:
+			case t.Waiting:
+				pending = true
+			case t.Token != 0 && t.Status != ledger.StatusMissed:
+				ticks = slices.Delete(ticks, i, i+1)
+			}
+		}
+		if !pending {
+			return ticks, nil
+		}
+		if time.Now().After(giveUp) {
+			return nil, fmt.Errorf("the drop is recorded, but no replica has closed the ticks yet;"+
+				" check that a Scheduler of this version has the job: %w", context.DeadlineExceeded)
+		}
+		claim.Sleep(ctx, wait) // the next read reports the end of ctx
+	}
+}

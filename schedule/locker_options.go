@@ -1,0 +1,44 @@
+package schedule
+
+import "time"
+
+// A LockerOption configures a Locker.
+type LockerOption interface{ applyLocker(*lockerOptions) }
+
+type lockerOptions struct {
+	grace   time.Duration // 0 selects the default
+	spacing time.Duration
+	missed  func(TickEvent)
+	errs    []error
+}
+
+// lockerOption adapts a function to LockerOption.
+type lockerOption func(*lockerOptions)
+
+func (f lockerOption) applyLocker(o *lockerOptions) { f(o) }
+
+// DefaultSpacing is the default of WithSpacing.
+const DefaultSpacing = 500 * time.Millisecond
+
+// WithSpacing applies to a Locker without Bind. It sets the minimum time between the starts of two
+// runs of the same job. The default is 500 ms. The value must be longer than the clock skew between
+// replicas, shorter than the job's interval, and at most the client's TTL.
+func WithSpacing(d time.Duration) LockerOption {
+	return lockerOption(func(o *lockerOptions) {
+		o.spacing = d
+		if d <= 0 {
+			o.errs = append(o.errs, invalid("WithSpacing(%v): must be positive", d))
+		}
+	})
+}
+
+// WithMissed sets a function that a bound Locker calls for ticks that no replica ran, or whose runs
+// have no result. It is called like Observer.Missed, but nothing waits for it, so a call can arrive
+// just after the scheduler's Shutdown. By default, or with nil, the client logs a warning instead.
+func WithMissed(missed func(TickEvent)) LockerOption {
+	return lockerOption(func(o *lockerOptions) { o.missed = missed })
+}
+
+func (g GraceOption) applyLocker(o *lockerOptions) {
+	o.grace, o.errs = g.grace, append(o.errs, g.check())
+}

@@ -1,0 +1,60 @@
+package schedule
+
+import "time"
+
+// WithTimeout limits each call of the job's function to d, which must be positive. By default there
+// is no limit.
+//
+// After d the context of the call ends, with the cause ErrRunTimeout. If the function then returns
+// an error, the run's error also matches ErrRunTimeout; nil still means that the work is done. A
+// timeout is a failure: [WithRetry] retries it, and [WithAttempts] does not. A function that
+// ignores its context continues and keeps its run lock.
+func WithTimeout(d time.Duration) JobOption {
+	return jobOption(func(o *jobOptions) {
+		o.retry.timeout = d
+		if d <= 0 {
+			o.errs = append(o.errs, invalid("WithTimeout(%v): must be positive", d))
+		}
+	})
+}
+
+// WithRetry calls the job's function again after it returns an error, at most retries times. The
+// first wait is backoff, and each further wait is twice as long, up to an hour. retries must be
+// from 0 to 100; the default is 0. backoff must be positive and at most an hour.
+//
+// There is no retry after a panic, a [Permanent] error, [Cancel], or the loss of the run lock.
+//
+// All calls belong to one run on one replica, and differ only in Tick.Retry. They share the fencing
+// token, the run lock, the entry in the history, and the calls of Observer.Started and Ended. So
+// under OverlapSkip, ticks that are due during a backoff are skipped. [Pause] does not stop the
+// retries. Until the run ends, the history shows its last error and the time of its next retry.
+//
+// Shutdown ends a backoff immediately, and Remove after a second. The run then fails with the last
+// error. With [WithAttempts] it counts as interrupted instead, and the next attempt has its own
+// retries.
+func WithRetry(retries int, backoff time.Duration) JobOption {
+	return jobOption(func(o *jobOptions) {
+		o.retry.retries, o.retry.backoff = retries, backoff
+		if retries < 0 || retries > maxRetries {
+			o.errs = append(o.errs, invalid("WithRetry(%d, %v): must be from 0 to %d retries",
+				retries, backoff, maxRetries))
+		}
+		if backoff <= 0 || backoff > maxBackoff {
+			o.errs = append(o.errs, invalid(
+				"WithRetry(%d, %v): the backoff must be positive and at most an hour", retries, backoff))
+		}
+	})
+}
+
+// Permanent marks err as an error that [WithRetry] does not retry, even if it is wrapped further.
+// The result has the same text as err and unwraps to it. Permanent returns nil for nil.
+func Permanent(err error) error {
+	if err == nil {
+		return nil
+	}
+	return permanentError{safeRunError(err)}
+}
+
+type permanentError struct{ error }
+
+func (e permanentError) Unwrap() error { return e.error }
