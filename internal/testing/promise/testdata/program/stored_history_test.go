@@ -75,6 +75,10 @@ func sameJob(a, b schedule.JobRecord) bool {
 // sameTick compares the stored fields. It ignores Nodes, which counts the nodes that replied in
 // time.
 func sameTick(a, b schedule.TickRecord) bool {
+	// A waiting tick has no record. Nodes that have restarted cannot infer that it was missed.
+	if a.Waiting && a.Fate == schedule.FateUnknown {
+		a.Fate = schedule.FateMissed
+	}
 	return a.Tick.Job == b.Tick.Job && a.Tick.At.Equal(b.Tick.At) && a.Tick.Token == b.Tick.Token &&
 		a.Tick.Attempt == b.Tick.Attempt && a.Tick.Missed == b.Tick.Missed && a.Fate == b.Fate &&
 		a.Replica == b.Replica && a.Began.Equal(b.Began) && a.Took == b.Took && a.Err == b.Err &&
