@@ -17,7 +17,7 @@ import (
 // run or report a paused tick, a rerun or a manual run that it finds in the history.
 func TestReleasedReplicaLeavesPauseAndRequestsAlone(t *testing.T) {
 	t.Parallel()
-	newer, older := build(t), version{"3c012aa", true}.build(t)
+	newer, older := build(t), version{"3c012aa", true, false}.build(t)
 	c := newCluster(t, 4*time.Second)
 	jobs := []string{"job-0", "job-3"} // one reports missed ticks, and one runs them late
 	first := c.start(newer, "new-1", "-jobs=4", "-mixed")

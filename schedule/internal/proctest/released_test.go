@@ -19,10 +19,12 @@ import (
 type version struct {
 	commit     string
 	hasOptions bool // it supports catch-up and attempts, which testdata/replica/options.go uses
+	hasRows    bool // it supports a Source, which testdata/replica/rows.go uses
 }
 
 var releases = []version{
-	{"101c196", false}, {"3c012aa", true}, {"d8a50c4", true}, {"402d2d71", true},
+	{"101c196", false, false}, {"3c012aa", true, false}, {"d8a50c4", true, false},
+	{"402d2d71", true, true},
 }
 
 // build builds the replica with the library and the go.mod of the release.
@@ -30,6 +32,9 @@ func (v version) build(t *testing.T) (binary string) {
 	files := []string{"testdata/replica/main.go"}
 	if v.hasOptions {
 		files = append(files, "testdata/replica/options.go")
+	}
+	if v.hasRows {
+		files = append(files, "testdata/replica/rows.go")
 	}
 	return release.Build(t, v.commit, files...)
 }
@@ -44,7 +49,7 @@ func TestReleasedReplicasBesideNewOnesRunNoTickTwice(t *testing.T) {
 			t.Run(old.commit, func(t *testing.T) {
 				older := old.build(t)
 				var both sync.WaitGroup
-				if old == releases[len(releases)-1] {
+				if slices.Contains(releases[len(releases)-2:], old) {
 					both.Go(func() { t.Run("rolling", func(t *testing.T) { roll(t, old, older, newer) }) })
 				}
 				defer both.Wait()
@@ -92,18 +97,23 @@ func upgradeAndRollBack(t *testing.T, old version, older, newer string) {
 	c.wantNoTickTwice(old)
 }
 
-// roll replaces four old replicas by new ones, one at a time, and then rolls them back. Old
-// replicas are not on the roster, and new ones stay on it for a while. Every tick must run once.
+// roll replaces four old replicas by new ones, one at a time, and then rolls them back. Replicas
+// of d8a50c4 are not on the roster, and others stay on it for a while. Every tick must run once.
 func roll(t *testing.T, old version, older, newer string) {
 	c := newCluster(t, 4*time.Second)
+	// With ticks every two seconds, a busy machine does not make the replicas miss one.
+	flags := []string{"-jobs=4", "-crontab=*/2 * * * * *"}
+	if old.hasRows {
+		flags = append(flags, "-rows=5")
+		defer c.wantOneRunOfARowInEachPeriod(5 * time.Second)
+	}
 	var running []*replica
 	for i := range 12 {
 		binary, name := older, fmt.Sprint("old-", i)
 		if i/4 == 1 {
 			binary, name = newer, fmt.Sprint("new-", i)
 		}
-		// With ticks every two seconds, a busy machine does not make the replicas miss one.
-		running = append(running, c.start(binary, name, "-jobs=4", "-crontab=*/2 * * * * *"))
+		running = append(running, c.start(binary, name, flags...))
 		if i >= 4 {
 			c.awaitRuns(4)
 			running[i-4].shutDown()
@@ -114,13 +124,34 @@ func roll(t *testing.T, old version, older, newer string) {
 	}
 	c.awaitRuns(8)
 	c.wantNoTickTwice(old)
-	runs := c.eventsOf("began", "")
+	runs := slices.DeleteFunc(c.eventsOf("began", ""), isRow)
 	first, last := runs[0].Tick.At, runs[len(runs)-1].Tick.At
 	runs = slices.DeleteFunc(runs, func(e event) bool {
 		return !e.Tick.At.After(first) || !e.Tick.At.Before(last)
 	})
 	if want := 4 * (int(last.Sub(first)/(2*time.Second)) - 1); len(runs) != want {
 		t.Errorf("got %d runs between %v and %v, want %d: %+v", len(runs), first, last, want, runs)
+	}
+}
+
+func isRow(e event) bool { return strings.HasPrefix(e.Tick.Job, "row-") }
+
+// wantOneRunOfARowInEachPeriod also fails if the versions give one tick different offsets.
+func (c *cluster) wantOneRunOfARowInEachPeriod(period time.Duration) {
+	ran, byVersion := make(map[string]event), make(map[string]int)
+	for _, e := range c.eventsOf("began", "") {
+		if !isRow(e) {
+			continue
+		}
+		id := fmt.Sprint(e.Tick.Job, e.Tick.At.Truncate(period))
+		if before, twice := ran[id]; twice {
+			c.Errorf("a row ran twice in one period: %+v, and %+v", before, e)
+		}
+		ran[id] = e
+		byVersion[e.Replica[:len("old")]]++
+	}
+	if c.Logf("runs of rows: %v", byVersion); len(byVersion) != 2 {
+		c.Error("want runs of rows on old and on new replicas")
 	}
 }
 
@@ -137,9 +168,11 @@ func (c *cluster) killInRuns(r *replica) {
 	time.Sleep(c.ttl)
 }
 
+// awaitRuns waits for more runs of the jobs that are not rows.
 func (c *cluster) awaitRuns(more int) {
-	want := len(c.eventsOf("ended", "")) + more
-	c.await("more runs", func() bool { return len(c.eventsOf("ended", "")) >= want })
+	ended := func() int { return len(slices.DeleteFunc(c.eventsOf("ended", ""), isRow)) }
+	want := ended() + more
+	c.await("more runs", func() bool { return ended() >= want })
 }
 
 func (c *cluster) awaitTick(what string, match func(schedule.Tick) bool) {

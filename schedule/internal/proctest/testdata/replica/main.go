@@ -30,12 +30,15 @@ var (
 // options returns the options of job i. options.go replaces it.
 var options = func(i int) []schedule.JobOption { return nil }
 
+// schedulerOptions returns the options of the scheduler. rows.go replaces it.
+var schedulerOptions = func() []schedule.Option { return nil }
+
 func main() {
 	flag.Parse()
 	client, err := redlock.New(redlock.Config{Addrs: flag.Args(), Identity: *name, TTL: *ttl,
 		NodeTimeout: *ttl / 4}) // the maximum, because the machine may be busy
 	check(err)
-	s, err := schedule.New(client)
+	s, err := schedule.New(client, schedulerOptions()...)
 	check(err)
 	for i := range *jobs {
 		_, err := s.Add(fmt.Sprint("job-", i), gocron.CronJob(*crontab, true), run, options(i)...)
