@@ -1,0 +1,5 @@
+//go:build libsqlite3
+
+package checkpoints
+
+import _ "github.com/mattn/go-sqlite3"
