@@ -83,8 +83,10 @@ func (d *dispatcher) startUnfired(t dueTick) {
 	_, _ = d.startDue(ctx, t) // it has reported the error
 }
 
-// startLate starts a run that a late claim has won.
-func (d *dispatcher) startLate(j *job, g *claim.Grant) { d.runner.start(j, g, nil) }
+// startLate starts a run that a late claim or the claim of an owed tick has won.
+func (d *dispatcher) startLate(j *job, g *claim.Grant) (done <-chan error) {
+	return d.runner.start(j, g, nil)
+}
 
 // requestHere is like request, for RunNow.
 func (d *dispatcher) requestHere(j *job) bool {

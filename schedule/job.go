@@ -14,6 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/once"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
@@ -32,6 +33,9 @@ type job struct {
 	gocron   gocron.Job
 	row      *row // nil for a job of Add
 
+	once  *once.Job     // nil without WithExactlyOnce
+	delay time.Duration // with once: the offset of WithSpread, which spec then lacks
+
 	active  *atomic.Int64 // runs in progress; the successive jobs of a row share it
 	removed chan struct{} // closed by Remove, and when a row gets new times or options
 	deleted chan struct{} // like removed, but stays open while the row has a job
@@ -46,6 +50,14 @@ type lastRunTimes struct{ run, started, completed time.Time }
 
 func (j *job) isRemoved() bool { return isClosed(j.removed) }
 func (j *job) isDeleted() bool { return isClosed(j.deleted) }
+
+// dueAt returns when a run could first start.
+func (j *job) dueAt(g *claim.Grant) time.Time {
+	if g.Manual {
+		return g.At
+	}
+	return g.At.Add(j.delay)
+}
 
 // pastStopAt reports whether the time set by WithStopAt has been reached.
 func (j *job) pastStopAt(now time.Time) bool {

@@ -27,10 +27,15 @@ type jobOptions struct {
 	spread    time.Duration
 	dstPolicy gocron.DaylightSavingsTimePolicy // from the Scheduler
 	errs      []error
+
+	exactlyOnce bool
 }
 
 // bounds returns the options that affect when the named job fires.
 func (o jobOptions) bounds(name string) spec.Bounds {
+	if o.exactlyOnce {
+		o.spread = 0 // see delay
+	}
 	return spec.Bounds{StartAt: o.startAt, StopAt: o.stopAt, Grace: o.grace, DSTPolicy: o.dstPolicy,
 		Offset: spec.Offset(name, o.spread)}
 }
@@ -279,7 +284,8 @@ const maxSpread = 31 * 24 * time.Hour
 // part of the schedule.
 //
 // Tick.At includes the offset, and [WithStartAt] and [WithStopAt] apply to that time. The time
-// between ticks does not change, even if d is longer. One-time jobs are not moved.
+// between ticks does not change, even if d is longer. One-time jobs are not moved. With
+// [WithExactlyOnce], the offset delays only the start, and is no part of the schedule.
 func WithSpread(d time.Duration) JobOption {
 	return jobOption(func(o *jobOptions) {
 		o.spread = d

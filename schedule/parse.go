@@ -27,6 +27,7 @@ type parser struct {
 	location  *time.Location
 	dstPolicy gocron.DaylightSavingsTimePolicy
 	isAdded   func(name string) bool // a job of Add has the name
+	hasStore  bool                   // WithCheckpoints is set
 }
 
 // A parsedJob is a valid job that has not been added yet.
@@ -58,7 +59,8 @@ func (ps *parser) jobOptions(opts []JobOption) jobOptions {
 // parse checks a job, and reports all its faults in one error. It does not block.
 func (ps *parser) parse(r Job, isRow bool) (parsedJob, error) {
 	o := ps.jobOptions(r.Options)
-	o.errs = append(o.errs, checkJobName(r.Name), o.checkAttempts(), o.checkOverlap())
+	o.errs = append(o.errs, checkJobName(r.Name), o.checkAttempts(), o.checkOverlap(),
+		o.checkExactlyOnce(r.Name, ps.hasStore))
 	if r.Run == nil {
 		o.errs = append(o.errs, invalid("run is nil"))
 	}
@@ -94,7 +96,8 @@ func sinceOf(r Job, sp spec.Spec) time.Time {
 }
 
 // newSpec is like spec.New, but also accepts a schedule that has ended within the catch-up window,
-// or for a row at any time. It reports whether the schedule has ended. location is the scheduler's.
+// or at any time for a row and with WithExactlyOnce. It reports whether the schedule has ended.
+// location is the scheduler's.
 func newSpec(
 	name string, when gocron.JobDefinition, location *time.Location, now time.Time, o jobOptions,
 	isRow bool,
@@ -112,7 +115,7 @@ func newSpec(
 	switch {
 	case earlierErr != nil || !earlier.HasEnded(now):
 		return spec.Spec{}, false, err
-	case o.catchUp.Last == 0 && !isRow:
+	case o.catchUp.Last == 0 && !isRow && !o.exactlyOnce:
 		return spec.Spec{}, false,
 			fmt.Errorf("%w (to run ticks missed during a restart, use WithCatchUp)", err)
 	}

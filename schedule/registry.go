@@ -15,6 +15,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/control"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/once"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 	"github.com/quorumlock/quorumlock/schedule/internal/roster"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
@@ -32,6 +33,7 @@ type registry struct {
 	announcer    *recovery.RowAnnouncer
 	dispatcher   *dispatcher
 	startupTicks *startupTicks
+	checkpoints  *once.Driver // nil without WithCheckpoints
 
 	// The Claimers of all jobs share these.
 	controls  *control.Follower
@@ -50,10 +52,10 @@ func (r *registry) insert(p parsedJob, replaces *job) (*job, error) {
 		return nil, err
 	}
 	j, sp := r.newJob(p), p.spec
-	if p.ended && p.row == nil {
+	if p.ended && p.row == nil && j.once == nil {
 		j.prepareEnded(r.clock.Now())
 	}
-	if p.ended {
+	if p.ended || j.once != nil {
 		sp = spec.Empty(r.times.location) // gocron has nothing left to fire
 	}
 	err := register(r.gocron, r.dispatcher, j, sp, p.options.tags)
@@ -77,7 +79,7 @@ func (r *registry) insert(p parsedJob, replaces *job) (*job, error) {
 
 func (r *registry) newJob(p parsedJob) *job {
 	name, sp, o, added := p.name, p.spec, p.options, r.access.Clock.Now()
-	j := &job{name: name, run: p.run, retry: o.retry, spec: sp,
+	j := &job{name: name, run: p.run, retry: o.retry, spec: sp, delay: o.delay(name, sp),
 		interval: sp.ShortestInterval(r.clock.Now()),
 		ticks:    claim.Template{Grace: o.grace, CatchUpWindow: o.catchUp.Within},
 		active:   new(atomic.Int64), removed: make(chan struct{}), row: p.row}
@@ -91,17 +93,22 @@ func (r *registry) newJob(p parsedJob) *job {
 		o.history = ledger.MaxTicks // the nodes must not drop ticks that wait to be run late
 	}
 	j.ticks.Recorder = claim.NewRecorder(r.access.Engine, name, sp.Description(), o.history,
-		j.interval, j.ticks.MaxGrace())
+		j.interval, j.ticks.MaxGrace()+j.delay)
 	j.ticks.Recorder.SetZones(sp.Zones(r.times.location))
 	j.claimer = &claim.Claimer{Access: r.access, Job: name, AllowOverlap: o.overlap == OverlapAllow,
-		WaitForRun:  o.overlap == OverlapWait,
+		WaitForRun: o.overlap == OverlapWait, HasCheckpoint: o.exactlyOnce,
 		MaxAttempts: o.attempts, FinishCommit: true, Now: r.clock.Now, Window: r.window,
 		Abandoned: &r.abandoned, Controls: r.controls, StoresResults: j.ticks.Recorder.KeepsResults(),
 		Rank: r.roster.NewJob(name, sp.Description(), j.row != nil)}
 	host := newJobHost(r.dispatcher, j, func() { r.retire(j) })
 	j.recovery = r.scanner.Adopt(&recovery.Job{Host: host, Claimer: j.claimer,
 		Ticks: j.ticks, Spec: sp, CatchUp: o.catchUp, MaxRunTime: o.retry.maxRunTime(),
-		Added: added, Row: p.recovery})
+		Added: added, Row: p.recovery, AnnounceOnly: o.exactlyOnce})
+	if o.exactlyOnce {
+		j.once = r.checkpoints.NewJob(once.JobConfig{Host: onceHost{host}, Claimer: j.claimer,
+			Ticks: j.ticks, Spec: sp, Delay: j.delay, Since: j.since(), Added: added})
+		j.run = inTransaction(j.once, j.run)
+	}
 	return j
 }
 
@@ -119,6 +126,10 @@ func (r *registry) startJob(j *job) {
 	default:
 		j.recovery.Announce(false)
 	}
+	if j.once != nil {
+		j.once.Start()
+		return
+	}
 	added, now := r.clock.At(j.recovery.Added), r.clock.Now()
 	if ticks := r.startupTicks.due([]*job{j}, added, added, now); len(ticks) > 0 {
 		r.life.background.Go(func() { r.startupTicks.runAll(ticks, bridge.Failure{}) })
@@ -135,6 +146,9 @@ func (r *registry) remove(j *job) error {
 		return nil
 	}
 	close(j.removed)
+	if j.once != nil {
+		j.once.Stop()
+	}
 	// gocron may already have removed the job itself, at WithStopAt.
 	err := r.gocron.RemoveJob(j.gocron.ID())
 	if err != nil && !errors.Is(err, gocron.ErrJobNotFound) {

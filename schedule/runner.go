@@ -72,10 +72,10 @@ func (r *runner) start(j *job, g *claim.Grant, proceed <-chan bool) <-chan error
 func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 	tick := Tick{Job: j.name, At: g.At, Attempt: g.Attempt, Token: g.Fencing, Manual: g.Manual,
 		Missed: g.Missed, Rerun: g.Rerun}
-	event := TickEvent{Tick: tick, Votes: g.Votes, Claim: g.Took, Late: r.clock.Now().Sub(g.At)}
+	event := TickEvent{Tick: tick, Votes: g.Votes, Claim: g.Took, Late: r.clock.Since(j.dueAt(g))}
 	ctx, cancel := r.newContext(g.Lock)
 	untrack := r.controls.Track(j.name, g.FirstFencing, cancel)
-	if g.Repeatable {
+	if g.Repeatable && j.once == nil {
 		j.recovery.AttemptStarted(g.At)
 	}
 	j.active.Add(1)
@@ -129,7 +129,7 @@ func (r *runner) storeResult(ctx context.Context, j *job, g *claim.Grant, e Tick
 			err = errors.Join(err, lost)
 		}
 	}
-	switch began := g.At.Add(e.Late); {
+	switch began := j.dueAt(g).Add(e.Late); {
 	case !g.Repeatable:
 		g.RecordResult(outcomeOf(err), began, e.Took, err)
 	case !interrupted:

@@ -18,6 +18,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/control"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/once"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 	"github.com/quorumlock/quorumlock/schedule/internal/roster"
 	"github.com/quorumlock/quorumlock/schedule/internal/slots"
@@ -117,7 +118,8 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 func (s *Scheduler) assemble(o options) {
 	s.jobs = &jobTable{jobs: make(map[string]*job)}
 	s.parser = &parser{clock: s.clock, location: o.location,
-		dstPolicy: gocronx.GlobalDSTPolicy(o.gocron), isAdded: s.jobs.isAdded}
+		dstPolicy: gocronx.GlobalDSTPolicy(o.gocron), isAdded: s.jobs.isAdded,
+		hasStore: o.checkpoints != nil}
 	s.times = &timetable{life: s.life, clock: s.clock, location: o.location}
 	s.runner = &runner{clock: s.clock, log: s.log, tickLog: s.tickLog, observer: o.observer,
 		controls: s.controls, retrier: retrier{shutdown: s.life.ctx, clock: s.clock, log: s.log}}
@@ -134,6 +136,11 @@ func (s *Scheduler) assemble(o options) {
 		times: s.times, gocron: s.gocron, scanner: s.scanner, announcer: announcer,
 		dispatcher: s.dispatcher, startupTicks: s.startupTicks,
 		controls: s.controls, roster: s.roster, window: claim.NewWindow(s.access.NodeTimeout)}
+	if o.checkpoints != nil {
+		s.registry.checkpoints = once.NewDriver(once.Config{Store: storeAdapter{o.checkpoints},
+			Access: s.access, Clock: s.clock, Slots: s.slots, Logger: s.log,
+			Claims: s.life.ctx, Runs: s.runner.ctx})
+	}
 	if o.source != nil {
 		s.rows = &rowHost{access: s.access, life: s.life, clock: s.clock, log: s.log, parser: s.parser,
 			jobs: s.jobs, registry: s.registry, announcer: announcer, unlister: source.NewUnlister()}
@@ -149,6 +156,16 @@ type JobInfo struct {
 	Schedule string    // a description: "every day at 03:00"; in UTC unless it names a zone
 	Next     time.Time // the next tick, in UTC; zero if none, before Start, and after Shutdown
 	Running  bool      // a tick or a manual run is in progress on this replica
+
+	// ExactlyOnce says that the job has WithExactlyOnce. The fields below then describe its due ticks
+	// that have not committed, and are zero if there are none. A replica may need a minute to notice
+	// the commit of another.
+	ExactlyOnce bool
+	Owed        time.Time // the scheduled time of the oldest, in UTC
+	OwedSince   time.Time // when that tick became due: Owed plus the offset of WithSpread
+	OwedTicks   int       // their number, counted up to 1000
+	OwedError   string    // the last error of the oldest, if it had one
+	OwedCause   string    // where that error arose: "run", "database", "source" or "nodes"
 }
 
 // Jobs returns the jobs of this replica, sorted by name. It does not contact the nodes, but
@@ -164,6 +181,11 @@ func (s *Scheduler) Jobs() []JobInfo {
 			Schedule: j.spec.Description(), Running: j.active.Load() > 0}
 		if next := s.times.upcoming(j, 1); len(next) > 0 {
 			info.Next = next[0].UTC()
+		}
+		if info.ExactlyOnce = j.once != nil; info.ExactlyOnce && s.life.ctx.Err() == nil {
+			owed := j.once.Owed()
+			info.Owed, info.OwedSince, info.OwedTicks = owed.Oldest, owed.Due, owed.Ticks
+			info.OwedError, info.OwedCause = owed.Error, owed.Cause
 		}
 		jobs = append(jobs, info)
 	}

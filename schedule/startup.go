@@ -39,6 +39,9 @@ func (s *Scheduler) Start() {
 	if !s.life.markStarted(now) {
 		return
 	}
+	if s.registry.checkpoints != nil {
+		s.registry.checkpoints.SetStart(now)
+	}
 	up := &startup{scheduler: s, began: now, reported: now}
 	up.syncClock()
 	synced := s.clock.Synced()
@@ -129,6 +132,7 @@ func (up *startup) finish() {
 	s.life.background.Go(func() {
 		select {
 		case <-s.life.gocronStarted: // Add announces the jobs that are added from then on
+			s.registry.startCheckpoints()
 			if s.rows != nil {
 				s.life.background.Go(s.rows.follow)
 			}

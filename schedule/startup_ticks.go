@@ -39,7 +39,7 @@ type startupTick struct {
 func (s *startupTicks) due(jobs []*job, began, since, until time.Time) (ticks []startupTick) {
 	for _, j := range jobs {
 		times := j.spec.DueTimes(since.Add(-j.ticks.MaxGrace()), until.Add(-gocronx.EarlySlack))
-		if times.Due.IsZero() {
+		if times.Due.IsZero() || j.once != nil {
 			continue
 		}
 		for i, at := range times.All {

@@ -1,6 +1,9 @@
 package schedule
 
-import "time"
+import (
+	"strconv"
+	"time"
+)
 
 // A Tick is one scheduled time of a job, or a manual run. Job and At identify it on every replica
 // and in every time zone. When daylight saving time ends and a wall-clock time occurs twice, these
@@ -14,7 +17,15 @@ type Tick struct {
 	Manual  bool      // started by Trigger or RunNow, not by the schedule
 	Rerun   bool      // started by Rerun
 	Retry   int       // how many calls of this attempt have failed so far; see WithRetry
+
+	// Previous is set only for the function of a job with WithExactlyOnce: the job is done through
+	// that time. The periods from Previous to At never overlap, and only skipped ticks leave a gap.
+	Previous time.Time
 }
+
+// Key returns a text that is the same for all calls of a tick, such as "bill@1767225600000": the
+// job's name, and At in Unix milliseconds. Pass it to other systems as an idempotency key.
+func (t Tick) Key() string { return t.Job + "@" + strconv.FormatInt(t.At.UnixMilli(), 10) }
 
 // Overlap says what happens to a tick while a run of the same job is still in progress on any
 // replica.

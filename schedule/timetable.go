@@ -23,6 +23,9 @@ func (tt *timetable) runTimes(j *job, n int) ([]time.Time, error) {
 	if j.retired.Load() != nil {
 		return nil, nil
 	}
+	if err == nil && j.once != nil { // gocron does not have its times
+		return tt.upcoming(j, n), nil
+	}
 	if err == nil && len(times) == 0 && tt.life.currentState() == stateStarted && !tt.clock.Synced() {
 		// gocron does not start until a majority of the nodes answers. Use this machine's clock.
 		times = j.spec.NextTimes(tt.clock.Now(), n)
@@ -48,7 +51,11 @@ func (tt *timetable) upcoming(j *job, n int) []time.Time {
 	if tt.life.currentState() != stateStarted {
 		return nil
 	}
-	return nextTicks(j.spec, j.since(), tt.clock.Now(), n, tt.location)
+	next := nextTicks(j.spec, j.since(), tt.clock.Now().Add(-j.delay), n, tt.location)
+	for i := range next {
+		next[i] = next[i].Add(j.delay)
+	}
+	return next
 }
 
 // nextTicks returns up to n ticks that are after now and not before since, in the given zone.

@@ -24,10 +24,11 @@ const (
 	actionCancel = "cancel"
 	actionForget = "forget"
 	actionDrop   = "drop"
+	actionSkip   = "skip"
 )
 
 var actions = []string{actionRun, actionPause, actionResume, actionRerun, actionCancel,
-	actionDrop, actionForget}
+	actionDrop, actionForget, actionSkip}
 
 const (
 	maxFormSize = 16 << 10 // bytes
@@ -39,7 +40,7 @@ const (
 type command struct {
 	action, job string
 	reason      string    // for pause
-	at          time.Time // for rerun
+	at          time.Time // for rerun and skip
 }
 
 // parseCommand reads a command from a form, or from the query of a confirmation page.
@@ -48,7 +49,7 @@ func parseCommand(job string, form url.Values) (command, error) {
 	if !slices.Contains(actions, c.action) {
 		return c, errors.New("do: use one of " + strings.Join(actions, ", "))
 	}
-	if c.action == actionRerun {
+	if c.action == actionRerun || c.action == actionSkip {
 		var err error
 		if c.at, err = time.Parse(time.RFC3339, form.Get("at")); err != nil {
 			return c, errors.New("at: use the tick's scheduled time, such as 2026-01-02T03:00:00Z")
@@ -129,6 +130,9 @@ func (p *page) serveAction(w http.ResponseWriter, r *http.Request, job string) {
 			!errors.Is(err, schedule.ErrTickOverlap) {
 			err = schedule.ErrTickTaken // the full text describes the tick, possibly with its error
 		}
+		if c.action == actionSkip && !errors.Is(err, redlock.ErrInvalid) {
+			err = p.skipError(err)
+		}
 		p.refuse(w, r, statusCode(err), c, err)
 		return
 	}
@@ -138,7 +142,7 @@ func (p *page) serveAction(w http.ResponseWriter, r *http.Request, job string) {
 }
 
 // execute does a command, blocking for at most actionTimeout. For run and rerun it returns the time
-// that names the run, and for cancel the current time.
+// that names the run, for skip its argument, and for cancel the current time.
 func (c *cache) execute(ctx context.Context, cmd command) (at time.Time, err error) {
 	ctx, cancel := context.WithTimeout(ctx, actionTimeout)
 	defer cancel()
@@ -158,6 +162,8 @@ func (c *cache) execute(ctx context.Context, cmd command) (at time.Time, err err
 		tick.At = c.Now()
 	case actionDrop:
 		_, err = schedule.DropCatchUp(ctx, client, cmd.job)
+	case actionSkip:
+		tick.At, err = cmd.at, c.skip(ctx, cmd.job, cmd.at)
 	case actionForget:
 		err = schedule.Forget(ctx, client, cmd.job)
 	}

@@ -35,6 +35,7 @@ const (
 type cache struct {
 	bridge.Scheduler
 	localJobs func() []schedule.JobInfo
+	skip      func(ctx context.Context, job string, through time.Time) error
 
 	localRefresh  refresher // node checks and local jobs, for Page and Metrics
 	othersRefresh refresher // all other jobs, for Page
@@ -60,7 +61,8 @@ func cacheOf(s *schedule.Scheduler) (*cache, error) {
 		return nil, errors.New("the Scheduler is nil: make one with schedule.New")
 	}
 	d.Shared.CompareAndSwap(nil,
-		&cache{Scheduler: d, localJobs: s.Jobs, checks: make([]nodeCheck, d.Engine.Nodes())})
+		&cache{Scheduler: d, localJobs: s.Jobs, skip: s.Skip,
+			checks: make([]nodeCheck, d.Engine.Nodes())})
 	return d.Shared.Load().(*cache), nil
 }
 

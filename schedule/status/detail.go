@@ -31,6 +31,8 @@ type detail struct {
 	Config    *bridge.Job // nil: not a job of this replica
 	NextTicks string
 	IsRow     bool
+
+	ExactlyOnce bool
 }
 
 // A lane shows the ticks that one replica ran. The last lane has the ticks that no replica ran.
@@ -60,7 +62,7 @@ func (v view) detail(j *job, config bridge.Job, may func(action string) bool) de
 	mayRerun := !j.removed && slices.ContainsFunc(j.Ticks, isRerunnable) && may(actionRerun)
 	for _, t := range j.Ticks {
 		row := v.tickRow(j, t)
-		if mayRerun && isRerunnable(t) {
+		if mayRerun && j.mayRerun(t) {
 			row.RerunURL = v.actionURL(j.Name, "do", actionRerun, t.At)
 		}
 		d.Ticks = append(d.Ticks, row)
@@ -74,6 +76,7 @@ func (v view) detail(j *job, config bridge.Job, may func(action string) bool) de
 			next = append(next, v.formatTime(at))
 		}
 		d.Config, d.NextTicks, d.IsRow = &config, strings.Join(next, ", "), j.isRow
+		d.ExactlyOnce = j.ExactlyOnce
 	}
 	return d
 }

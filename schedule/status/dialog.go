@@ -26,6 +26,9 @@ func (v view) buttons(j *job, may func(action string) bool) (all []button) {
 	add(j.isPaused(), actionResume, "Resume")
 	add(j.Running || len(j.cancelable()) > 0, actionCancel, "Cancel run")
 	add(len(j.Waiting) > 0 && !j.removed, actionDrop, "Drop waiting ticks")
+	if j.isInArrears(v.now) && may(actionSkip) {
+		all = append(all, button{"Skip oldest tick", v.actionURL(j.Name, "do", actionSkip, j.Owed)})
+	}
 	add(!j.removed, actionRun, "Run now")
 	add(!j.isPaused() && !j.removed, actionPause, "Pause")
 	add(!j.isPaused() && !j.local, actionForget, "Forget") // this replica would list its job again
@@ -56,6 +59,18 @@ func (v view) dialog(job, heading string) dialog {
 
 // confirmation builds the page that asks whether to do a command.
 func (v view) confirmation(j *job, c command) dialog {
+	if c.action == actionSkip {
+		return v.skipConfirmation(j, c.at)
+	}
+	d := v.usualConfirmation(j, c)
+	if effects := exactlyOnceEffects[c.action]; j.ExactlyOnce && effects != nil && d.Form != nil {
+		d.Facts, d.Effects = append(d.Facts, v.owedFacts(j)...), effects
+	}
+	return d
+}
+
+// usualConfirmation is confirmation for a job without WithExactlyOnce.
+func (v view) usualConfirmation(j *job, c command) dialog {
 	name := safetext.Text(j.Name)
 	var d dialog
 	ask := func(question, label string, effects ...string) {
@@ -97,7 +112,7 @@ func (v view) confirmation(j *job, c command) dialog {
 			"One replica runs the job with that scheduled time, even if the job is paused.",
 			"The new result replaces this one in the history. Work that was partly done may be repeated.")
 		d.Form.At, d.Facts = t.At.Format(time.RFC3339Nano), []*message{v.describeRun(j, "The tick", t)}
-		if !isRerunnable(t) {
+		if !j.mayRerun(t) {
 			d.Heading, d.Effects, d.Form = "This tick of "+name+" cannot be rerun", nil, nil
 		}
 	case actionCancel:
@@ -140,7 +155,8 @@ func (v view) failure(c command, err error) dialog {
 		d.Form = &form{URL: v.jobURL(c.job), Action: c.action, Label: "Pause it", AsksReason: true,
 			Reason: safetext.Text(truncate(c.reason))}
 	case errors.Is(err, redlock.ErrNoQuorum), errors.Is(err, redlock.ErrClosed),
-		errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled),
+		errors.Is(err, errSkipUnconfirmed):
 		d.Heading, fact.State = "The outcome is unknown", "unknown"
 		fact.What = "The action may still take effect. Check the job's page before you repeat it"
 	}
@@ -167,6 +183,8 @@ func (v view) result(j *job, query url.Values) *message {
 		return &message{State: "ran", What: "The job is resumed"}
 	case did == actionDrop && len(j.Waiting) == 0:
 		return &message{State: "ran", What: "No tick is waiting for catch-up any more"}
+	case did == actionSkip && j.ExactlyOnce && (!j.owes() || j.Owed.After(at)):
+		return &message{State: "ran", What: "No tick up to " + v.formatTime(at) + " is owed any more"}
 	case did == actionRun && found:
 		return v.describeRun(j, "The manual run requested "+v.at(t.At), t)
 	case did == actionRerun && t.Rerun:

@@ -149,6 +149,7 @@ func exposition(v *snapshot) []byte {
 	b.Grow(len(jobs) * typicalJobSize)
 	writeGauges(&b, append(slices.Clip(jobGauges), limitGauge(v.now)), jobs,
 		func(j *job) string { return label("quorumlock_job_name", j.Name) })
+	writeOwedGauges(&b, jobs)
 	address := func(n node) string { return label("server_address", n.Name) }
 	writeGauges(&b, nodeGauges, v.nodes.inUse(), address)
 	writeGauges(&b, joiningGauges, v.nodes, address)

@@ -34,9 +34,13 @@ func WithoutErrors() PageOption { return func(p *page) { p.hideErrors = true } }
 //	do=cancel            schedule.Cancel
 //	do=drop              schedule.DropCatchUp
 //	do=forget            schedule.Forget
+//	do=skip&at=TIME      Scheduler.Skip, which gives up work for good
+//
+// skip applies only to this replica's jobs with schedule.WithExactlyOnce. Check whom allow permits
+// it before you give a job that option.
 //
 // The POST blocks for at most 20 seconds. It responds with 303 on success, and otherwise with the
-// error. The actions cover all jobs under the client's Prefix, including those of other replicas.
+// error. Other actions cover all jobs under the client's Prefix, including those of other replicas.
 //
 // Cross-site requests from browsers are rejected. A reverse proxy must pass the browser's Host, with
 // its port, in Host or X-Forwarded-Host.

@@ -30,7 +30,8 @@ func (v *snapshot) measuredJobs() []*job {
 			added = append(added, j)
 		case j.isPaused():
 			paused = append(paused, j)
-		case len(j.failures()) > 0, j.Conflict.InForce(), !start.IsZero() && v.now.Sub(start) > longRun:
+		case len(j.failures()) > 0, j.Conflict.InForce(), !start.IsZero() && v.now.Sub(start) > longRun,
+			j.isInArrears(v.now):
 			unhealthy = append(unhealthy, j)
 		}
 	}

@@ -71,7 +71,7 @@ type message struct {
 // problem returns why a job needs attention, or nil if the job is healthy.
 func (v view) problem(j *job) *message {
 	var first *message
-	for _, m := range []*message{v.backlog(j), v.runProblem(j), v.conflict(j)} {
+	for _, m := range []*message{v.arrears(j), v.backlog(j), v.runProblem(j), v.conflict(j)} {
 		if m != nil {
 			m.Also, first = first, m
 		}
@@ -164,6 +164,9 @@ func (v view) pause(j *job) *message {
 	}
 	m := &message{Name: safetext.Text(j.Name), URL: v.jobURL(j.Name), State: "paused",
 		What: v.pausedSince(j), Why: j.pauseReason()}
+	if j.owes() {
+		m.What += ", and " + v.owedTicks(j)
+	}
 	if run, overdue := j.overdue(v.now); overdue {
 		m.What += ". Its run on " + runner(run) + " is unfinished after "
 		m.For = v.timer(startOf(run))

@@ -26,6 +26,7 @@ type Claimer struct {
 	AllowOverlap  bool              // runs take no run lock
 	WaitForRun    bool              // a tick that meets a run waits; see ErrTickWaits
 	StoresResults bool              // runs store their results
+	HasCheckpoint bool              // a database decides which ticks run; see ClaimOwed
 	MaxAttempts   int               // how often an interrupted tick may be started; 0 means 1
 	FinishCommit  bool              // finish a commit that was sent, even if the context ends
 	Now           func() time.Time  // the clock that the schedule follows
@@ -177,6 +178,9 @@ func (c *Claimer) newRequest(
 	token := vote.NewToken(c.Access.Identity)
 	if c.AllowOverlap && c.StoresResults {
 		token += ledger.UnlockedSuffix
+	}
+	if c.HasCheckpoint {
+		token += ledger.CheckpointSuffix
 	}
 	token += ledger.ClaimSuffix
 	return quorum.Claim{Name: c.lockName(), Token: token, TTL: ttl, Deadline: until, Tick: tick,

@@ -43,7 +43,7 @@ func (a *agenda) until(at time.Time) (jobs []*Job) {
 }
 
 func (j *Job) mayBeDue(at time.Time) bool {
-	return !j.resumed || j.scanSoon.Load() || !j.state.nextScan.After(at)
+	return !j.AnnounceOnly && (!j.resumed || j.scanSoon.Load() || !j.state.nextScan.After(at))
 }
 
 // Add lets Run scan an adopted job, in place of any earlier Job of the same name.

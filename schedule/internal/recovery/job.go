@@ -65,6 +65,8 @@ type Job struct {
 	MaxRunTime time.Duration
 	// Unaligned means that replicas start a tick at any time of its interval.
 	Unaligned bool
+	// AnnounceOnly means that the job is never scanned, because a checkpoint tracks its ticks.
+	AnnounceOnly bool
 	// Row is nil unless the job comes from a source.
 	Row *Row
 

@@ -24,6 +24,14 @@ type Sighting struct {
 	records []script.TickRecord // one for each node that has answered
 }
 
+// Failed reports whether too few nodes have answered.
+func (s *Sighting) Failed() bool { return s.failed }
+
+// Unrecorded reports whether no node that was asked has a record or a result of the tick.
+func (s *Sighting) Unrecorded() bool {
+	return s.Owner == "" && s.count(script.TickRecord{}) == len(s.records)
+}
+
 // Peek reads ticks and their run locks, at a small part of the cost of reading their jobs. It
 // blocks for about NodeTimeout if the nodes do not answer, or until ctx ends.
 func Peek(ctx context.Context, engine *quorum.Engine, ticks []quorum.TickID) []Sighting {

@@ -10,7 +10,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/bridge"
 )
 
-// defaultSize is the number of slots if the user sets no limit. Only catch-up runs take them then.
+// defaultSize is the number of slots if the user sets no limit. Only catch-up runs and jobs with a
+// checkpoint take them then.
 const defaultSize = 8
 
 // A Pool hands out the slots of one replica. No method of a Pool or a Slot blocks, and all may be
@@ -30,6 +31,9 @@ func New(limit int) *Pool { return &Pool{limit: limit, byJob: make(map[string][]
 
 // Limited reports whether the user has set a limit.
 func (p *Pool) Limited() bool { return p.limit > 0 }
+
+// Size returns the number of slots.
+func (p *Pool) Size() int { return cmp.Or(p.limit, defaultSize) }
 
 // A Request asks for a slot.
 type Request struct {
@@ -75,7 +79,7 @@ func (p *Pool) Occupy() *Slot {
 	return s
 }
 
-func (p *Pool) hasFree() bool { return p.inUse < cmp.Or(p.limit, defaultSize) }
+func (p *Pool) hasFree() bool { return p.inUse < p.Size() }
 
 func (p *Pool) grant(s *Slot) { p.inUse, s.holders = p.inUse+1, 1 }
 

@@ -1,0 +1,80 @@
+package ledger
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// CheckpointSuffix precedes ClaimSuffix in the owner token of a claim whose run moves a checkpoint.
+const CheckpointSuffix = ".k"
+
+// HasCheckpoint reports whether an owner token has CheckpointSuffix.
+func HasCheckpoint(owner string) bool {
+	return strings.Contains(owner[strings.LastIndexByte(owner, '/')+1:], CheckpointSuffix)
+}
+
+// A Run is a tick that a replica has claimed.
+type Run struct {
+	TickStatus
+	Owner         string // the owner token of the claim
+	HasCheckpoint bool
+}
+
+// Runs lists the claimed ticks of a job.
+type Runs struct {
+	All   []Run     // oldest first
+	since time.Time // see JobHistory.Since
+}
+
+// Runs returns the ticks of the history that a replica has claimed.
+func (r Snapshot) Runs() Runs {
+	history := r.History()
+	runs := Runs{since: history.Since}
+	for _, t := range slices.Backward(history.Ticks) {
+		if owner := r.ownerOf(t); owner != "" {
+			runs.All = append(runs.All, Run{t, owner, HasCheckpoint(owner)})
+		}
+	}
+	return runs
+}
+
+// ownerOf returns the owner token of the claim that a status describes, or "".
+func (r Snapshot) ownerOf(status TickStatus) string {
+	for _, ticks := range r.ticks {
+		switch t := ticks[status.At.UnixMilli()]; status.Token {
+		case 0:
+		case t.Record.Fencing:
+			return t.Record.Owner
+		case t.Result.Fencing:
+			return t.Result.Owner
+		case t.LastAttempt().Fencing:
+			return t.LastAttempt().Owner
+		}
+	}
+	return ""
+}
+
+// Find returns the run with the given scheduled time, or the zero value.
+func (r Runs) Find(at time.Time) Run {
+	if i := slices.IndexFunc(r.All, func(run Run) bool { return run.At.Equal(at) }); i >= 0 {
+		return r.All[i]
+	}
+	return Run{}
+}
+
+// NoneAfter reports whether no run is later than done, and the nodes would know of one at next.
+func (r Runs) NoneAfter(done, next time.Time) bool {
+	return !r.since.IsZero() && r.since.Before(next) &&
+		(len(r.All) == 0 || !r.All[len(r.All)-1].At.After(done))
+}
+
+// NewestToken returns the largest fencing token of the runs from a scheduled time on, or 0.
+func (r Runs) NewestToken(from time.Time) (token uint64) {
+	for _, run := range r.All {
+		if !run.At.Before(from) {
+			token = max(token, run.Token)
+		}
+	}
+	return token
+}

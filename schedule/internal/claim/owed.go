@@ -1,0 +1,66 @@
+package claim
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// ClaimOwed claims a tick that the job's checkpoint shows as not done, whatever the nodes have
+// recorded of it. seen is what they showed before the caller read the checkpoint. The error matches
+// ErrTickTaken if another run has started since, or if the job is paused.
+//
+// ClaimOwed blocks for a few times NodeTimeout, or until ctx ends. On failure it holds no lock.
+func (c *Claimer) ClaimOwed(
+	ctx context.Context, t Tick, attempt int, seen ledger.Runs,
+) (*Grant, error) {
+	state, ttl := script.StateTry, c.requestTTL()
+	if attempt > 1 {
+		state = strconv.Itoa(attempt)
+	}
+	g, err := c.retry(ctx, t, ttl, func(deadline time.Time) result {
+		out := c.Access.Engine.Acquire(ctx, c.newRequest(t.ID(), t.RecordTTL(), ttl, deadline))
+		defer out.Free()
+		mayHaveRun := attempt > 1 ||
+			slices.ContainsFunc(out.Reads, func(r vote.Read) bool { return r.Owner != "" })
+		switch {
+		case out.Verdict != vote.Won:
+			return result{err: c.RoundError(ErrTickUndecided, t, out, ""), wait: out.Early,
+				final: out.Err != nil}
+		case c.Controls.Pause(c.Job, out.Pause).InForce(), mayHaveRun && c.ranSince(ctx, t, seen):
+			return result{err: ErrTickTaken, final: true}
+		}
+		// With a deadline, the commit replaces the result of an earlier run.
+		t.deadline = c.Now().Add(maxRequestWait).UnixMilli()
+		return c.lockThenCommit(ctx, t, out, ttl, state, ErrTickTaken)
+	})
+	if err == nil {
+		g.Attempt, g.Repeatable = attempt, true
+	}
+	return g, err
+}
+
+// ranSince reports whether t or a later tick may have a run that seen lacks.
+func (c *Claimer) ranSince(ctx context.Context, t Tick, seen ledger.Runs) bool {
+	read, _ := c.Access.Engine.ReadJob(ctx, c.Job)
+	return !read.Answered() || read.Runs().NewestToken(t.At) > seen.NewestToken(t.At)
+}
+
+// RecordCommitted stores a success for a run whose transaction has committed, unless the nodes have
+// one. It reports whether it has sent a result, and does not block.
+func (r *Recorder) RecordCommitted(run ledger.Run) bool {
+	if !run.HasCheckpoint || run.Status == ledger.StatusDone {
+		return false
+	}
+	// With the same token, a failure that the run's replica sends late would replace this result.
+	g := Grant{At: run.At, Attempt: max(run.Attempt, 1), Fencing: run.Token + 1, owner: run.Owner,
+		recorder: r}
+	g.RecordResult(script.OutcomeOK, cmp.Or(run.Began, run.At), run.Took, nil)
+	return true
+}

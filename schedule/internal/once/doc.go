@@ -1,0 +1,16 @@
+// Package once answers the question: which tick does a job with a checkpoint owe, and when does
+// this replica try it?
+//
+// One rule keeps a tick from committing twice: its transaction compares and replaces the job's
+// checkpoint (Job.Call). One rule keeps it from being lost: the next tick follows from the
+// checkpoint alone (plan.oldest). The nodes only choose the replica, and share pauses, backoffs and
+// results. Wrong or missing data on the nodes therefore only delays a tick, unless it shows a run
+// by a replica without checkpoints.
+//
+// Each replica has a loop for each job, in place of gocron and package recovery. The loop gathers
+// facts, and the pure function decide names the next action.
+//
+// A job is "in step" on a replica from when it owed nothing until something unusual happens. The
+// replica then relies on its copy of the checkpoint, and moves the copy when the nodes show that
+// another replica has committed the tick. So a healthy tick costs only its transaction.
+package once

@@ -1,0 +1,95 @@
+package once
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/roster"
+	"github.com/quorumlock/quorumlock/schedule/internal/slots"
+)
+
+// idlePoll is the time between two loads of a job that owes nothing. They find an operator's edits.
+const idlePoll = 10 * time.Minute
+
+// Config configures a Driver.
+type Config struct {
+	Store  Store
+	Access bridge.Access
+	Clock  *gocronx.Clock
+	Slots  *slots.Pool
+	Logger *slog.Logger
+
+	Claims context.Context // ends when no further tick may start
+	Runs   context.Context // ends after the last run
+}
+
+// A Driver holds what the jobs of one replica share. Its methods may be called concurrently.
+type Driver struct {
+	config Config
+	loads  *loader
+	peeks  batcher[quorum.TickID, roster.Sighting]
+	phase  time.Duration // of the idle loads, so that replicas do not load together
+
+	// A tick takes a place in these pools before its slot.
+	retries      *slots.Pool // if an attempt has failed
+	transactions *slots.Pool // nil unless the Store allows fewer transactions than there are slots
+
+	started  atomic.Pointer[clock.Reading] // nil before Start
+	firstUse atomic.Pointer[time.Time]     // of the Store; nil until it is loaded
+}
+
+// NewDriver returns a Driver. It starts no goroutine.
+func NewDriver(config Config) *Driver {
+	d := &Driver{config: config, loads: newLoader(config.Runs, config.Store, config.Logger),
+		phase: rand.N(idlePoll)}
+	d.peeks.ctx, d.peeks.call = config.Claims, func(ticks []quorum.TickID) ([]roster.Sighting, error) {
+		return roster.Peek(config.Claims, config.Access.Engine, ticks), nil
+	}
+	size := config.Slots.Size()
+	if limit := config.Store.MaxTransactions(); 0 < limit && limit < size {
+		size, d.transactions = limit, slots.New(limit)
+	}
+	d.retries = slots.New(max(size/2, 1))
+	return d
+}
+
+// SetStart records when this replica started. Call it before any job is started.
+func (d *Driver) SetStart(start clock.Reading) { d.started.Store(&start) }
+
+// RecordFirstUse blocks until the Store has recorded its first use, or Config.Claims ends. Later
+// rows are then owed, even if no replica is up when they are due.
+func (d *Driver) RecordFirstUse() {
+	for ctx := d.config.Claims; d.loadFirstUse(ctx) != nil && claim.Sleep(ctx, minPoll); {
+	}
+}
+
+func (d *Driver) loadFirstUse(ctx context.Context) error {
+	if d.firstUse.Load() != nil {
+		return nil
+	}
+	started := wholeMs(d.startTime())
+	c, err := d.loads.ask(ctx, loadRequest{"", Checkpoint{started, started}})
+	if err == nil {
+		d.firstUse.Store(&c.Done)
+	}
+	return err
+}
+
+func (d *Driver) startTime() time.Time { return d.config.Clock.At(*d.started.Load()) }
+
+// firstUseTime returns the first use of the Store. Until that is loaded, it assumes this replica's.
+func (d *Driver) firstUseTime() time.Time { return *cmp.Or(d.firstUse.Load(), new(d.startTime())) }
+
+// nextIdleLoad returns a time that all jobs of the replica share.
+func (d *Driver) nextIdleLoad(now time.Time) time.Time {
+	return now.Add(-d.phase).Truncate(idlePoll).Add(idlePoll + d.phase)
+}

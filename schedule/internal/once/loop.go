@@ -1,0 +1,194 @@
+package once
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/roster"
+)
+
+const (
+	// minPoll and maxPoll bound the time between two looks at an owed tick.
+	minPoll, maxPoll = 5 * time.Second, time.Minute
+	// retireDelay is how long a job stays after its last tick.
+	retireDelay = time.Hour
+)
+
+// atOnce is the result of a step after which the next one need not wait.
+var atOnce time.Time
+
+// A loop starts the ticks of one job on one replica. Its steps never overlap, so it has no lock.
+type loop struct {
+	*Job
+	inStep   bool      // see the package comment
+	justRead bool      // the last step has loaded or moved the checkpoint, and has not waited
+	reloadAt time.Time // when to load a job that owes nothing
+	settled  time.Time // the history agrees that this tick has committed
+
+	attempts attempts  // of the last tick that was found owed
+	foundAt  time.Time // when that was
+}
+
+// step acts on the oldest tick, and returns the time of the next step.
+func (l *loop) step(ctx context.Context) time.Time {
+	f := l.facts(script.Pause{}, nil)
+	d := decide(f)
+	if !l.inStep && !l.justRead || d.action == rest && !f.now.Before(l.reloadAt) {
+		if l.inStep = false; !l.reload(ctx) {
+			return f.now.Add(2 * minPoll).Round(minPoll)
+		}
+		f = l.facts(script.Pause{}, nil)
+		d = decide(f)
+	}
+	l.justRead = false
+	isNew := d.action != rest && d.action != setNext && !d.at.Equal(l.attempts.at)
+	if isNew {
+		l.attempts, l.foundAt = attempts{at: d.at}, f.now
+	}
+	if d.action != run {
+		return l.act(ctx, f, d)
+	}
+	t := l.tick(f.plan, d.at)
+	var seen roster.Sighting
+	if isNew {
+		seen = l.config.Claimer.Rank.AwaitTurn(ctx, t.ID(), t.TimeLeft(f.now.Add(-f.plan.delay)))
+	} else if l.inStep {
+		seen = l.peek(ctx, t.At)
+	}
+	switch {
+	case l.inStep && hasCommitted(seen):
+		return l.follow(t.At)
+	case seen.LockTTL > 0, isNew && seen.Owner != "" && seen.Outcome == "":
+		return l.nextPoll()
+	}
+	return l.try(ctx, t)
+}
+
+// facts gathers the facts. pause and runs are what the caller has read from the nodes.
+func (l *loop) facts(pause script.Pause, runs []ledger.Run) facts {
+	c, _ := l.checkpoint()
+	return facts{plan: l.plan(), checkpoint: c, attempts: l.attempts, runs: runs,
+		now: l.now(), localNow: l.driver.config.Access.Clock.Now().Time(),
+		paused: l.config.Claimer.Controls.Pause(l.name, pause).InForce()}
+}
+
+// act carries out any decision but run, and returns the time of the next step.
+func (l *loop) act(ctx context.Context, f facts, d decision) time.Time {
+	switch l.inStep = d.action == rest; d.action {
+	case rest:
+		return l.rest(ctx, f, d.at)
+	case setNext, adopt:
+		return l.moveTo(ctx, f.checkpoint, d)
+	case awaitClock:
+		l.noteProblem(d.at, causeNodes, "the nodes' clocks are more than a minute ahead of this replica's")
+	case backOff:
+		return earlier(l.attempts.retryAt, l.nextPoll())
+	}
+	return l.nextPoll()
+}
+
+// moveTo moves the checkpoint without a run. A deploy can change the times of all jobs, so it
+// limits the transactions like retries.
+func (l *loop) moveTo(ctx context.Context, from Checkpoint, d decision) time.Time {
+	place := l.await(ctx, l.driver.retries, d.at, l.now())
+	if place == nil {
+		return atOnce
+	}
+	defer place.Release()
+	if err := l.move(ctx, from, d.to); err != nil {
+		l.noteProblem(d.at, causeDatabase, err.Error())
+		return l.now().Add(minPoll).Round(minPoll)
+	}
+	if d.action == adopt {
+		l.warn("schedule: checkpoint moved past ticks that ran without WithExactlyOnce;"+
+			" finish the deploy", "first", d.at, "through", d.to.Done)
+	}
+	l.justRead = true
+	return atOnce
+}
+
+// rest is the step of a job whose next tick is not due.
+func (l *loop) rest(ctx context.Context, f facts, next time.Time) time.Time {
+	done, wake := f.checkpoint.Done, earlier(f.plan.due(next), l.reloadAt)
+	if !done.Equal(l.settled) && f.plan.isTick(done) && !l.settle(ctx, done) {
+		return earlier(wake, l.nextPoll())
+	}
+	if !next.Before(gocronx.Never) && f.now.Sub(later(done, l.foundAt)) > retireDelay {
+		l.Stop()
+		l.config.Host.Retire()
+	}
+	return wake
+}
+
+// settle corrects the history of a committed tick, whose replica may have died before it could
+// store the result. It reports whether nothing is left to do.
+func (l *loop) settle(ctx context.Context, at time.Time) bool {
+	if failed := l.attempts.count > 0 && l.attempts.at.Equal(at); !failed {
+		if !l.config.Claimer.Rank.Watches() {
+			return true
+		}
+		switch seen := l.peek(ctx, at); {
+		case seen.Failed():
+			return false
+		case seen.Outcome == script.OutcomeOK, seen.Unrecorded():
+			l.settled = at
+			return true
+		}
+	}
+	read, _ := l.driver.config.Access.Engine.ReadJob(ctx, l.name)
+	last := read.Runs().Find(at)
+	if !read.Answered() || last.Status == ledger.StatusRunning {
+		return false
+	}
+	if l.config.Ticks.Recorder.RecordCommitted(last) {
+		return false // the next look shows whether the nodes got the result
+	}
+	l.settled = at
+	return true
+}
+
+// reload loads the checkpoint, and reports whether that has worked.
+func (l *loop) reload(ctx context.Context) bool {
+	_, err := l.load(ctx)
+	l.reloadAt = l.driver.nextIdleLoad(l.now())
+	return err == nil
+}
+
+// follow moves the copy past a tick that another replica has committed.
+func (l *loop) follow(at time.Time) time.Time {
+	l.remember(l.plan().through(at))
+	l.settled = at
+	return atOnce
+}
+
+func (l *loop) peek(ctx context.Context, at time.Time) roster.Sighting {
+	seen, _ := l.driver.peeks.ask(ctx, quorum.TickID{Job: l.name, At: at.UnixMilli()})
+	return seen // it fails only when the loop ends
+}
+
+func hasCommitted(seen roster.Sighting) bool {
+	return seen.Outcome == script.OutcomeOK && ledger.HasCheckpoint(seen.Owner)
+}
+
+// nextPoll returns when to look at an owed tick again. Jobs share these times, and so their loads.
+func (l *loop) nextPoll() time.Time {
+	now := l.now()
+	next := now.Add(min(max(now.Sub(l.foundAt)/10, minPoll), maxPoll)).Round(minPoll)
+	if l.inStep {
+		next = earlier(next, l.plan().nextDue(now))
+	}
+	return next
+}
+
+func (l *loop) tick(p plan, at time.Time) claim.Tick {
+	next := p.after(at)
+	if !next.Before(gocronx.Never) {
+		next = time.Time{}
+	}
+	return l.config.Ticks.Tick(at, next)
+}

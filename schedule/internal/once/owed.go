@@ -1,0 +1,74 @@
+package once
+
+import (
+	"time"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+)
+
+// MaxOwed is how many owed ticks of a job are counted.
+const MaxOwed = 1000
+
+// The kinds of errors. They are values of a label in the metrics.
+const (
+	causeRun      = "run"
+	causeDatabase = "database"
+	causeSource   = "source"
+	causeNodes    = "nodes"
+)
+
+// Owed describes the due ticks that this replica does not know to have committed. It is zero if
+// there are none. See schedule.JobInfo.
+type Owed struct {
+	Oldest, Due  time.Time
+	Ticks        int
+	Error, Cause string
+}
+
+// A problem is the last reason why a tick has not committed.
+type problem struct {
+	at          time.Time
+	cause, text string
+}
+
+// A count is the number of ticks from first to before next.
+type count struct {
+	first, next time.Time
+	ticks       int
+}
+
+func (j *Job) noteProblem(at time.Time, cause, text string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.problem = problem{at, cause, spec.Truncate(text, 2*claim.MaxErrorLen)}
+}
+
+// Owed returns what the job owes according to the copy. It does not block.
+func (j *Job) Owed() Owed {
+	if j.driver.started.Load() == nil {
+		return Owed{}
+	}
+	c, _ := j.checkpoint()
+	p, now := j.plan(), j.now()
+	oldest := p.oldest(c)
+	if p.due(oldest).After(now) {
+		return Owed{}
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	n := &j.counted
+	if !n.first.Equal(oldest) {
+		*n = count{first: oldest, next: oldest}
+	}
+	for ; n.ticks < MaxOwed && !p.due(n.next).After(now); n.ticks++ {
+		n.next = p.after(n.next)
+	}
+	owed := Owed{Oldest: oldest, Due: p.due(oldest), Ticks: n.ticks}
+	if err := j.driver.loads.failure.Load(); err != nil {
+		owed.Cause, owed.Error = causeDatabase, "cannot load the checkpoint: "+(*err).Error()
+	} else if j.problem.at.Equal(oldest) {
+		owed.Cause, owed.Error = j.problem.cause, j.problem.text
+	}
+	return owed
+}

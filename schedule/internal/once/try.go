@@ -1,0 +1,166 @@
+package once
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/slots"
+)
+
+// try waits for a slot, decides again with the nodes' records, and runs the tick. It returns the
+// time of the next step.
+func (l *loop) try(ctx context.Context, t claim.Tick) time.Time {
+	isRetry := l.attempts.count > 0
+	held := l.takePlaces(ctx, t.At)
+	if held == nil {
+		return atOnce
+	}
+	defer held.release()
+	read, _ := l.driver.config.Access.Engine.ReadJob(ctx, l.name)
+	if !read.Answered() {
+		l.inStep = false
+		l.noteProblem(t.At, causeNodes, "too few nodes answer")
+		return l.nextPoll()
+	}
+	runs := read.Runs()
+	last := runs.Find(t.At)
+	holder, _ := read.RunLockHolder(0)
+	switch {
+	case l.inStep && last.HasCheckpoint && last.Status == ledger.StatusDone:
+		return l.follow(t.At)
+	case holder != "", last.Status == ledger.StatusRunning:
+		return l.nextPoll()
+	}
+	c, _ := l.checkpoint()
+	l.inStep = l.inStep && runs.NoneAfter(c.Done, t.At) && l.driver.loads.failure.Load() == nil
+	if !l.inStep && !l.reload(ctx) {
+		return l.nextPoll()
+	}
+	l.countAttempt(last)
+	f := l.facts(read.Pause().Pause(), runs.All)
+	l.config.Ticks.Recorder.RecordCommitted(runs.Find(f.checkpoint.Done))
+	switch d := decide(f); {
+	case !d.at.Equal(t.At), d.action == run && l.attempts.count > 0 && !isRetry:
+		l.justRead = true
+		return atOnce
+	case d.action != run:
+		held.release()
+		return l.act(ctx, f, d)
+	}
+	return l.run(ctx, t, runs, held[len(held)-1])
+}
+
+// countAttempt takes over the backoff and the error of an attempt that the nodes show.
+func (l *loop) countAttempt(last ledger.Run) {
+	if last.Began.IsZero() || last.Status == ledger.StatusDone || last.Token == l.attempts.token {
+		return
+	}
+	ended := earlier(last.Began.Add(last.Took), l.now())
+	l.attempts = l.attempts.after(last.Attempt, last.Token, ended)
+	l.noteProblem(last.At, causeRun, cmp.Or(last.Err, "the run on "+last.Replica+" was interrupted"))
+}
+
+// run claims a tick, and blocks until its run has ended or ctx ends.
+func (l *loop) run(ctx context.Context, t claim.Tick, runs ledger.Runs, slot *slots.Slot) time.Time {
+	attempt, token, cause := l.attempts.count+1, uint64(0), causeSource
+	done, err := l.config.Host.Start(ctx, func(ctx context.Context) (*claim.Grant, error) {
+		cause = causeNodes
+		g, err := l.config.Claimer.ClaimOwed(ctx, t, attempt, runs)
+		if l.driver.config.Clock.Correct(); err == nil {
+			slot.Share() // the run may outlast the loop
+			g.Slot, token = slot, g.Fencing
+			g.Missed = attempt == 1 && l.now().Sub(l.plan().due(t.At)) > t.Grace
+		}
+		return g, err
+	})
+	if err != nil {
+		if !errors.Is(err, claim.ErrTickTaken) {
+			l.inStep = false
+			l.noteProblem(t.At, cause, err.Error())
+		}
+		return l.nextPoll()
+	}
+	select {
+	case err = <-done:
+	case <-l.driver.config.Claims.Done(): // not ctx: the run of a removed job keeps its places
+		return atOnce
+	}
+	if l.justRead = true; err == nil {
+		l.settled = t.At
+		return atOnce
+	}
+	l.inStep, l.attempts = false, l.attempts.after(attempt, token, l.now())
+	l.noteProblem(t.At, causeRun, err.Error())
+	return atOnce
+}
+
+// places are what a tick holds in the replica's pools. The last one is its slot.
+type places []*slots.Slot
+
+// release may be called twice.
+func (p places) release() {
+	for _, slot := range p {
+		slot.Release()
+	}
+	clear(p)
+}
+
+// takePlaces blocks until a tick may run on this replica. It returns nil if there is no need.
+//
+// Retries get only half of the slots, and those with the fewest failures go first. So jobs that
+// keep failing, however slowly, leave slots and connections to the others.
+func (l *loop) takePlaces(ctx context.Context, at time.Time) (held places) {
+	d := l.driver
+	// A job with a backlog takes turns with the others, because it does not queue by its tick.
+	pools, rank := []*slots.Pool{d.transactions, d.config.Slots}, l.now()
+	if l.attempts.count > 0 {
+		place := l.await(ctx, d.retries, at, rank.Add(l.attempts.backoff()))
+		if place == nil {
+			return nil
+		}
+		held, rank = places{place}, l.now()
+	}
+	for _, pool := range pools {
+		if pool == nil {
+			continue
+		}
+		place := l.await(ctx, pool, at, rank)
+		if place == nil {
+			held.release()
+			return nil
+		}
+		held = append(held, place)
+	}
+	return held
+}
+
+// await blocks until a pool grants a place. It returns nil if ctx ends, or if the checkpoint moves.
+func (l *loop) await(ctx context.Context, pool *slots.Pool, at, rank time.Time) *slots.Slot {
+	ready := make(chan struct{})
+	place := pool.Request(slots.Request{Job: l.name, At: at, Place: rank,
+		Ready: func() { close(ready) }})
+	for from, _ := l.checkpoint(); !place.Granted(); {
+		select {
+		case <-ready:
+			return place
+		case <-ctx.Done():
+		case <-time.After(clock.TimerDelay(l.nextPoll().Sub(l.now()))):
+			if !l.inStep {
+				l.reload(ctx)
+			} else if hasCommitted(l.peek(ctx, at)) {
+				l.follow(at)
+			}
+		}
+		if c, _ := l.checkpoint(); ctx.Err() != nil || !c.equal(from) {
+			place.Release()
+			l.justRead = true
+			return nil
+		}
+	}
+	return place
+}

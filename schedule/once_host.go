@@ -1,0 +1,65 @@
+package schedule
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/once"
+)
+
+// A onceHost implements once.Host for a job of a Scheduler.
+type onceHost struct{ *jobHost }
+
+func (h onceHost) Start(
+	ctx context.Context, claimTick func(context.Context) (*claim.Grant, error),
+) (<-chan error, error) {
+	j := h.job
+	if j.row != nil { // before the transaction, which may take the Source's last connection
+		validUntil, err := j.row.source.Await(ctx, j.name, true)
+		if err != nil {
+			return nil, err
+		}
+		var cancel func()
+		ctx, cancel = context.WithDeadline(ctx, validUntil)
+		defer cancel()
+	}
+	if j.isRemoved() {
+		return nil, errRowChanged
+	}
+	if !h.BeginClaim() {
+		return nil, errShutDown
+	}
+	defer h.EndClaim()
+	g, err := claimTick(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return h.d.startLate(j, g), nil
+}
+
+// inTransaction wraps a job's function, so that each call moves the job's checkpoint.
+func inTransaction(
+	j *once.Job, run func(context.Context, Tick) error,
+) func(context.Context, Tick) error {
+	return func(ctx context.Context, tick Tick) error {
+		return j.Call(ctx, once.Run{At: tick.At, Manual: tick.Manual, Rerun: tick.Rerun,
+			Work: func(txCtx context.Context, previous time.Time) error {
+				tick.Previous = previous
+				return safeRunError(run(&runContext{Context: txCtx, lockCtx: ctx}, tick))
+			}})
+	}
+}
+
+// startCheckpoints starts the loops of the jobs that were added before gocron started.
+func (r *registry) startCheckpoints() {
+	if r.checkpoints == nil {
+		return
+	}
+	r.life.background.Go(r.checkpoints.RecordFirstUse)
+	for _, j := range r.jobs.allJobs() {
+		if j.once != nil {
+			j.once.Start()
+		}
+	}
+}

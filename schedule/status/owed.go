@@ -1,0 +1,146 @@
+package status
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/schedule/internal/once"
+)
+
+// This file covers the ticks that a job with schedule.WithExactlyOnce owes.
+
+// maxQuietDelay is how long a tick may be owed without an error before its job needs attention.
+const maxQuietDelay = time.Minute
+
+// owes reports whether a job has a due tick that has not committed. The history may show a commit
+// before this replica has noticed it.
+func (j *job) owes() bool {
+	t, _ := j.tickAt(j.Owed)
+	return !j.Owed.IsZero() && (t.Status != ledger.StatusDone || j.OwedTicks > 1)
+}
+
+// isInArrears reports whether the owed ticks of a job need attention. One long run does not.
+func (j *job) isInArrears(now time.Time) bool {
+	if j.Owed.IsZero() || !j.owes() {
+		return false
+	}
+	t, _ := j.tickAt(j.Owed)
+	return j.OwedError != "" ||
+		now.Sub(j.OwedSince) >= maxQuietDelay && (j.OwedTicks > 1 || !isRunning(t) && !isQueued(t))
+}
+
+// arrears describes the owed ticks that need attention, or returns nil.
+func (v view) arrears(j *job) *message {
+	if !j.isInArrears(v.now) || j.isPaused() {
+		return nil
+	}
+	m := &message{Name: safetext.Text(j.Name), URL: v.jobURL(j.Name), State: "waiting",
+		What: v.owedTicks(j), Why: "The oldest is tried until it commits, and later ticks wait for it."}
+	if t, _ := j.tickAt(j.Owed); t.Status != ledger.StatusFailed || j.OwedCause != "run" {
+		m.Why += " " + v.owedError(j) // otherwise runProblem shows it
+	}
+	return m
+}
+
+// owedTicks returns a text such as "owes 3 ticks, since 03:00".
+func (v view) owedTicks(j *job) string {
+	ticks := count(j.OwedTicks, "tick")
+	if j.OwedTicks == once.MaxOwed {
+		ticks = "at least " + ticks
+	}
+	return "owes " + ticks + ", since " + v.formatTime(j.Owed)
+}
+
+func (v view) owedError(j *job) string {
+	if j.OwedError == "" || v.hideErrors {
+		return ""
+	}
+	return "Last error: " + excerpt(j.OwedError)
+}
+
+// owedFacts describes the owed ticks on a confirmation page.
+func (v view) owedFacts(j *job) []*message {
+	if !j.owes() {
+		return nil
+	}
+	return []*message{{State: "waiting", What: "It " + v.owedTicks(j), Why: v.owedError(j)}}
+}
+
+// skipConfirmation builds the page that asks whether to skip the ticks through a time. The form
+// names that time, so that a second click cannot skip a further tick.
+func (v view) skipConfirmation(j *job, through time.Time) dialog {
+	name := safetext.Text(j.Name)
+	if !j.owes() || j.Owed.After(through) {
+		return v.dialog(j.Name, name+" owes no tick up to "+v.formatTime(through))
+	}
+	question := "Skip the tick of " + name + " that was due " + v.at(through) + "?"
+	if j.Owed.Before(through) {
+		question = "Skip all ticks of " + name + " from " + v.formatTime(j.Owed) + " to " +
+			v.formatTime(through) + "?"
+	}
+	d := v.dialog(j.Name, question)
+	d.Facts = v.owedFacts(j)
+	d.Effects = []string{"The work of a skipped tick is never done, and you cannot rerun the tick.",
+		"Later ticks then run in order, unless the job is paused."}
+	d.Form = &form{URL: v.jobURL(j.Name), Action: actionSkip, Label: "Skip",
+		At: through.Format(time.RFC3339Nano)}
+	return d
+}
+
+var errSkipUnconfirmed = errors.New("the database has not confirmed the skip")
+
+// skipError returns what a visitor sees of the database's error.
+func (p *page) skipError(err error) error {
+	if p.hideErrors {
+		return errSkipUnconfirmed
+	}
+	return fmt.Errorf("%w: %w", errSkipUnconfirmed, err)
+}
+
+// exactlyOnceEffects replaces the effects on a confirmation page for a job with WithExactlyOnce.
+var exactlyOnceEffects = map[string][]string{
+	actionRun: {"One replica runs an extra tick with the present time, even if the job is paused.",
+		"That run fails unless all earlier ticks are done."},
+	actionPause: {"No replica starts a tick until you resume the job. A run in progress continues.",
+		"The pause only delays ticks: all of them run when you resume. Alerts are silent until then."},
+	actionResume: {"All owed ticks run, oldest first, unless you skip them before you resume."},
+	actionRerun:  {"One replica tries the tick now, even if the job is paused."},
+	actionCancel: {"This cancels the context of the run, and rolls its transaction back.",
+		"The tick is then tried again, unless you pause the job or skip the tick."},
+}
+
+// mayRerun reports whether a rerun of a tick can succeed.
+func (j *job) mayRerun(t ledger.TickStatus) bool {
+	return isRerunnable(t) && (!j.ExactlyOnce || t.At.Equal(j.Owed))
+}
+
+var owedGauges = []gauge[*job]{
+	{"quorumlock_job_owed_ticks", "Due ticks that have not committed, counted up to 1000.",
+		func(j *job) (float64, bool) { return float64(j.OwedTicks) * bit(j.owes()), true }},
+	{"quorumlock_job_owed_time_seconds", "Unix time at which the oldest owed tick became due.",
+		func(j *job) (float64, bool) {
+			since, _ := unix(j.OwedSince)
+			return since, j.owes()
+		}},
+}
+
+var owedErrorGauges = []gauge[*job]{
+	{"quorumlock_job_owed_error", "1 for the kind of the last error of the oldest owed tick.",
+		func(j *job) (float64, bool) { return 1, j.owes() && j.OwedCause != "" }},
+}
+
+// writeOwedGauges writes the gauges of the jobs with WithExactlyOnce. The text of an error is no
+// label, because it may contain secrets, and each text would be a new series.
+func writeOwedGauges(b *bytes.Buffer, jobs []*job) {
+	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *job) bool { return !j.ExactlyOnce })
+	name := func(j *job) string { return label("quorumlock_job_name", j.Name) }
+	writeGauges(b, owedGauges, jobs, name)
+	writeGauges(b, owedErrorGauges, jobs, func(j *job) string {
+		return `{error_type="` + j.OwedCause + `",` + name(j)[1:]
+	})
+}
