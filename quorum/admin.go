@@ -26,7 +26,7 @@ func (e *Engine) Check(ctx context.Context, node int) NodeReport {
 		return e.CachedReport(node)
 	}
 	r, sent := &round{engine: e, kind: writableKind}, time.Now()
-	if err := r.run(ctx, e.commands.Writable(), 1<<node, 0, e.settings.NodeTimeout); err != nil {
+	if err := r.run(ctx, e.commands.Writable(), 1<<node, 0, e.NodeTimeout()); err != nil {
 		return NodeReport{Err: err}
 	}
 	latency := time.Since(sent)
@@ -65,7 +65,7 @@ type Inspection struct {
 // received so far.
 func (e *Engine) Inspect(ctx context.Context, name string) ([]Inspection, error) {
 	r := &round{engine: e, kind: inspectKind}
-	err := r.run(ctx, e.commands.Inspect(name), 1<<len(e.nodes)-1, 0, e.settings.NodeTimeout)
+	err := r.run(ctx, e.commands.Inspect(name), 1<<len(e.nodes)-1, 0, e.NodeTimeout())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all := make([]Inspection, len(r.answers))
@@ -127,7 +127,7 @@ func (e *Engine) Free(
 	}
 	r := &round{engine: e, kind: freeKind}
 	cmd := e.commands.Release(new(command.ReleaseBuffer), name, token, 0, false)
-	if err := r.run(ctx, cmd, nodes, 0, e.settings.NodeTimeout); err != nil {
+	if err := r.run(ctx, cmd, nodes, 0, e.NodeTimeout()); err != nil {
 		return nil, err
 	}
 	r.mu.Lock()

@@ -85,6 +85,7 @@ func (e *Engine) Acquire(ctx context.Context, claim Claim) Outcome {
 		return Outcome{Verdict: vote.NoQuorum, Err: errUnusable}
 	}
 	a := e.newAttempt(claim)
+	a.hold.caller = ctx
 	deadline := a.requestDeadline()
 	a.hold.mu.Lock()
 	for i := range a.ballots { // prepare all first: Receive inspects the unanswered requests
@@ -99,7 +100,7 @@ func (e *Engine) Acquire(ctx context.Context, claim Claim) Outcome {
 		return a.finish(ctx)
 	}
 	out := a.giveUp(verdict, err)
-	if claim.Subscription != nil && verdict == vote.Held {
+	if claim.Subscription != nil && out.Verdict == vote.Held {
 		claim.Subscription.setAhead(out.WaitersAhead)
 	}
 	return out
@@ -137,7 +138,7 @@ func (e *Engine) newAttempt(claim Claim) *attempt {
 
 // requestTimeout returns the time limit for one answer: NodeTimeout, or less for a short TTL.
 func (e *Engine) requestTimeout(ttl time.Duration) time.Duration {
-	return min(e.settings.NodeTimeout, max(ttl/4, time.Millisecond))
+	return min(e.NodeTimeout(), max(ttl/4, time.Millisecond))
 }
 
 // requestDeadline returns the deadline for a request that is sent now.
@@ -161,11 +162,15 @@ func (a *attempt) prepare(i int, r *member.Request, deadline time.Duration) {
 	a.hold.markSent(1 << i)
 }
 
+// Caller returns the context of Acquire.
+func (a *attempt) Caller() context.Context { return a.hold.caller }
+
 // Receive records a node's answer, and wakes await if there is something to decide.
 func (a *attempt) Receive(r *member.Request, got member.Answer) {
 	if got.Late {
 		// The node was counted as failed at the deadline. If it set the key anyway, the key is
-		// released later, or is part of the lock if the attempt won.
+		// released, or is part of the lock if the attempt won.
+		a.clearLateKey(r.Node(), got)
 		a.engine().counters.Late.Add(1)
 		return
 	}
@@ -272,6 +277,9 @@ func (a *attempt) giveUp(verdict vote.Verdict, err error) Outcome {
 	a.withdraw()
 	a.hold.mu.Unlock()
 	a.hold.abandon(0)
+	if a.tick == nil {
+		a.clearOwnKeys(&out)
+	}
 	return out
 }
 

@@ -9,7 +9,7 @@ import (
 // file. A write is then on no disk until the next snapshot, if any. It blocks for at most
 // NodeTimeout, or until ctx ends.
 func (e *Engine) LacksAppendOnlyFile(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, e.settings.NodeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, e.NodeTimeout())
 	defer cancel()
 	mayHave := make([]bool, len(e.nodes))
 	errs, _ := e.reader.all(ctx, func(ctx context.Context, node int) error {

@@ -26,6 +26,7 @@ type Engine struct {
 	subscriptions subscriptions
 	reader        reader
 	counters      Counters
+	abandoned     abandonedTokens
 
 	stopped  chan struct{} // closed by Stop; no attempt continues after that
 	stopOnce sync.Once
@@ -71,6 +72,9 @@ func (e *Engine) Node(i int) redisnode.Node { return e.nodes[i] }
 
 // NodeName returns the name of node i.
 func (e *Engine) NodeName(i int) string { return e.nodes[i].Name() }
+
+// NodeTimeout returns how long a node may take to answer now; see Settings.MaxNodeTimeout.
+func (e *Engine) NodeTimeout() time.Duration { return e.group.Timeout() }
 
 // HasConnections reports whether the nodes are reached over connections, so that a timeout may be the
 // fault of a connection and not of the node. The in-memory nodes of tests have no connections.

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"context"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
@@ -31,10 +32,17 @@ type Extension struct {
 func (h *Hold) Extend(ttl time.Duration, renewCounter bool,
 	decided func(Extension), complete func(missing vote.Set),
 ) {
+	h.ExtendContext(context.Background(), ttl, renewCounter, decided, complete)
+}
+
+// ExtendContext is like Extend, and passes the values of ctx to the hooks of go-redis.
+func (h *Hold) ExtendContext(ctx context.Context, ttl time.Duration, renewCounter bool,
+	decided func(Extension), complete func(missing vote.Set),
+) {
 	e := h.engine
 	h.raiseTTL(ttl)
 	started := e.settings.Clock.Now()
-	r := &round{engine: e, kind: extendKind}
+	r := &round{engine: e, kind: extendKind, caller: ctx}
 	r.decided = func(r *round) {
 		extension := Extension{Started: started}
 		extension.Tally, extension.Errs = r.result()

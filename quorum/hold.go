@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +16,9 @@ type Hold struct {
 	engine *Engine
 	name   string
 	token  string
-	ttl    atomic.Int64 // the longest that was ever requested
+	ttl    atomic.Int64    // the longest that was ever requested
+	freed  atomic.Bool     // a release has been sent that deletes all keys
+	caller context.Context // of Acquire, for its values only; nil after Swap
 
 	sending  sync.Mutex // held while repairs are queued, so that none is queued after the release
 	released bool       // also set by HandOver; guarded by sending

@@ -23,6 +23,10 @@ type Outcome struct {
 	Errs         []NodeErr     // of the nodes that did not vote
 	RaiseFailed  bool          // a majority voted, but too few nodes accepted the fencing token in time
 
+	// OwnKeys is set for NoQuorum if the keys of an earlier, failed attempt of this engine were in
+	// the way. Their release is sent ahead of the next attempt.
+	OwnKeys bool
+
 	// Recheck is set for Split if the other keys may belong to a holder with the previous list of
 	// nodes. If they are still there after this time, an attempt with the same Claim.Blockers has
 	// the verdict Held.

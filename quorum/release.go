@@ -18,8 +18,9 @@ type Keys struct {
 	Keep   time.Duration // the keys expire after this time instead of being deleted at once
 	Silent bool          // the release does not free the lock, so no waiter is notified
 
-	granted   vote.Set      // the nodes that should have the key; only if a caller waits
-	notBefore time.Duration // until this timestamp, the release is sent only along with others
+	caller    context.Context // see round
+	granted   vote.Set        // the nodes that should have the key; only if a caller waits
+	notBefore time.Duration   // until this timestamp, the release is sent only along with others
 }
 
 // Release releases the lock on all nodes that may have the key. If keep is not 0, the keys expire
@@ -30,17 +31,25 @@ type Keys struct {
 // another client has a majority, or when all nodes have answered. If a node has lost the key,
 // decided also waits for the answers that show whether a majority has.
 func (h *Hold) Release(keep time.Duration, decided func(ReleaseResult)) {
+	h.ReleaseContext(context.Background(), keep, decided)
+}
+
+// ReleaseContext is like Release, and passes the values of ctx to the hooks of go-redis.
+func (h *Hold) ReleaseContext(
+	ctx context.Context, keep time.Duration, decided func(ReleaseResult),
+) {
 	h.stopRepairs()
 	h.mu.Lock()
 	if keep == 0 { // otherwise the key must stay on all nodes
 		h.withdrawUnderLoad()
+		h.freed.Store(true)
 	}
 	keys := h.keys(h.touched)
 	if decided != nil {
 		keys.granted = h.voters
 	}
 	h.mu.Unlock()
-	keys.Keep = keep
+	keys.Keep, keys.caller = keep, ctx
 	h.engine.release(keys, h.Unsure, decided, nil)
 }
 
@@ -55,6 +64,7 @@ func (h *Hold) withdrawUnderLoad() {
 // abandon releases the keys of an attempt whose lock will not be used any further. Until the
 // timestamp notBefore, which may be 0, the release is sent only along with other requests.
 func (h *Hold) abandon(notBefore time.Duration) {
+	h.freed.Store(true)
 	keys := h.keys(h.Touched())
 	if keys.Nodes == 0 {
 		return
@@ -62,7 +72,7 @@ func (h *Hold) abandon(notBefore time.Duration) {
 	// Other clients can be waiting for this release only if a majority had the key. If contenders
 	// announced the release of fewer keys, they would wake each other endlessly.
 	keys.Silent = keys.Nodes.Len() < h.engine.Quorum()
-	keys.notBefore = notBefore
+	keys.notBefore, keys.caller = notBefore, h.caller
 	r := h.engine.release(keys, h.Unsure, nil, nil)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -148,9 +158,9 @@ func (e *Engine) release(
 	keys Keys, unsure func() vote.Set, decided func(ReleaseResult), complete func(confirmed vote.Set),
 ) *round {
 	expires, touched := time.Now().Add(keys.TTL), keys.Nodes
-	storage := &releaseRound{round: round{engine: e, kind: releaseKind, notBefore: keys.notBefore}}
+	storage := &releaseRound{round: round{engine: e, kind: releaseKind}}
 	r := &storage.round
-	r.granted = keys.granted
+	r.granted, r.caller = keys.granted, keys.caller
 	cmd := e.commands.Release(&storage.buf, keys.Name, keys.Token, keys.Keep, keys.Silent)
 	r.decided = func(r *round) {
 		if decided == nil {
@@ -190,6 +200,6 @@ func (e *Engine) release(
 	}
 	// A joining node does not count as released. Otherwise Unlock could return while a remaining
 	// key still keeps every client from a majority.
-	r.send(cmd, touched, e.Joining(), e.settings.NodeTimeout)
+	r.sendLazily(cmd, touched, e.Joining(), keys.notBefore, e.NodeTimeout())
 	return r
 }

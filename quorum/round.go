@@ -16,20 +16,19 @@ import (
 type round struct {
 	engine   *Engine
 	kind     *roundKind
-	decided  func(*round) // called once, when the outcome is certain or all nodes have answered
+	decided  func(*round) // called when the outcome is certain or all have answered; then nil
 	complete func(*round) // called once, when all nodes have answered
 
-	notBefore time.Duration // until this timestamp, requests are sent only along with others
+	caller context.Context // for its values only; nil for background work
 
 	// granted holds the nodes that should have the key, if a caller waits for this release.
 	granted vote.Set
 
-	mu        sync.Mutex // guards the fields below
-	tally     vote.Tally
-	isDecided bool
-	missed    vote.Set // nodes that lacked our key when the first copy of a release arrived
-	answers   []roundAnswer
-	storage   [5]roundAnswer // backs answers for up to five nodes
+	mu      sync.Mutex // guards the fields below
+	tally   vote.Tally
+	missed  vote.Set // nodes that lacked our key when the first copy of a release arrived
+	answers []roundAnswer
+	storage [5]roundAnswer // backs answers for up to five nodes
 }
 
 // A roundAnswer keeps a node's reply as text. The reply is parsed only on demand, because its first
@@ -61,6 +60,13 @@ var noKeyReply = string(rune(script.NoKey))
 // send sends the command to the nodes in asked. Nodes in unknown count as failed, because they may
 // have the key. All other nodes count as not having the key.
 func (r *round) send(command *redisnode.Command, asked, unknown vote.Set, timeout time.Duration) {
+	r.sendLazily(command, asked, unknown, 0, timeout)
+}
+
+// sendLazily is like send. Until the timestamp notBefore, requests are sent only along with others.
+func (r *round) sendLazily(
+	command *redisnode.Command, asked, unknown vote.Set, notBefore, timeout time.Duration,
+) {
 	n := len(r.engine.nodes)
 	if n <= len(r.storage) {
 		r.answers = r.storage[:n]
@@ -72,7 +78,7 @@ func (r *round) send(command *redisnode.Command, asked, unknown vote.Set, timeou
 		switch {
 		case asked.Has(i):
 			r.tally.Pending++
-			r.answers[i].request = member.NewRequest(r, i, command, r.notBefore, deadline)
+			r.answers[i].request = member.NewRequest(r, i, command, notBefore, deadline)
 		case unknown.Has(i):
 			r.tally.Failed++
 		default:
@@ -101,7 +107,7 @@ func (r *round) run(
 	ctx context.Context, command *redisnode.Command, asked, unknown vote.Set, timeout time.Duration,
 ) error {
 	done := make(chan struct{})
-	r.decided = func(*round) { close(done) }
+	r.caller, r.decided = ctx, func(*round) { close(done) }
 	r.send(command, asked, unknown, timeout)
 	select {
 	case <-done:
@@ -112,6 +118,9 @@ func (r *round) run(
 		return ErrStopped
 	}
 }
+
+// Caller returns the context of the call that waits for the round, or nil.
+func (r *round) Caller() context.Context { return r.caller }
 
 // Receive counts a node's answer, and calls the callbacks that are due.
 func (r *round) Receive(req *member.Request, got member.Answer) {
@@ -132,12 +141,13 @@ func (r *round) Receive(req *member.Request, got member.Answer) {
 	if !got.Resent && (reply.Letter == script.NoKey || reply.Letter == script.OtherOwner) {
 		r.missed |= 1 << req.Node()
 	}
-	decides := !r.isDecided &&
-		(r.tally.Pending == 0 || r.kind.enough(r.tally, len(r.answers)) && !r.mayShowLoss())
-	r.isDecided = r.isDecided || decides
+	var decided func(*round)
+	if r.tally.Pending == 0 || r.kind.enough(r.tally, len(r.answers)) && !r.mayShowLoss() {
+		decided, r.decided = r.decided, nil
+	}
 	completes := r.tally.Pending == 0
 	var needed []*member.Request
-	if !r.isDecided {
+	if r.decided != nil {
 		needed = r.engine.group.Needed(func(i int) *member.Request {
 			if a := &r.answers[i]; a.text == "" && a.err == nil {
 				return &a.request
@@ -150,8 +160,8 @@ func (r *round) Receive(req *member.Request, got member.Answer) {
 	if err != nil {
 		r.engine.group.RecordVote(req.Node(), false)
 	}
-	if decides {
-		r.decided(r)
+	if decided != nil {
+		decided(r)
 	}
 	if completes && r.complete != nil {
 		r.complete(r)

@@ -468,6 +468,8 @@ func TestDelayedAcquireOfAShortLockIsReleased(t *testing.T) {
 		began := time.Now()
 		f.Acquire(context.Background(), quorum.Claim{Name: "a", Token: vote.NewToken("test"),
 			TTL: 2 * timeout, Deadline: began.Add(timeout)})
+		time.Sleep(timeout*79/100 - time.Since(began))
+		f.nodes[0].Faults().LoseReplies(fakenode.Next(1)) // a late reply causes a release at once
 		time.Sleep(timeout*9/10 - time.Since(began))
 		f.wantKeys("a", "when the acquire has arrived", true)
 		time.Sleep(timeout * 3 / 10)

@@ -37,7 +37,7 @@ func (e *Engine) Swap(
 				}
 			}
 		}
-		undo.send(cmd, voters, 0, e.settings.NodeTimeout)
+		undo.send(cmd, voters, 0, e.NodeTimeout())
 		return result
 	}
 	swapped := r.voters()

@@ -64,7 +64,7 @@ func (c *Client) tryOnce(
 
 // tryTimeout returns the time limit of one try.
 func (c *Client) tryTimeout(o lockOptions) time.Duration {
-	return 2 * min(c.cfg.NodeTimeout, o.ttl/4)
+	return 2 * min(c.engine.NodeTimeout(), o.ttl/4)
 }
 
 // withSlot calls try once the concurrency limit has a free slot. It fails without calling try if
@@ -110,7 +110,7 @@ func isTimeout(err error) bool {
 func (c *Client) try(
 	ctx context.Context, name string, o lockOptions, w *waiter, calledAt, deadline time.Time,
 ) (*Lock, error) {
-	recovered, blockers := false, c.blockerWatch(w)
+	recovered, ownKeys, blockers := false, 0, c.blockerWatch(w)
 	for attempt := 1; ; attempt++ {
 		attemptStart := time.Now()
 		out := c.acquire(ctx, w, quorum.Claim{Name: name, Token: vote.NewToken(c.cfg.Identity),
@@ -137,9 +137,13 @@ func (c *Client) try(
 		// failed almost at once met nodes that were already known to be failing; that is worth a
 		// wait only if the nodes have recovered during this try.
 		if w == nil && isTimeout(err) && (recovered || time.Since(attemptStart) > c.tryTimeout(o)/8) {
-			if recovered = c.awaitRecovery(ctx, deadline); recovered {
+			if deadline, recovered = c.awaitRecovery(ctx, o, calledAt, deadline); recovered {
 				continue
 			}
+		}
+		if out.OwnKeys && ownKeys < maxAttempts && time.Now().Before(deadline) {
+			ownKeys++
+			continue
 		}
 		if out.Verdict != vote.Split || attempt >= maxAttempts {
 			return nil, err
@@ -173,13 +177,21 @@ func (c *Client) blockerWatch(w *waiter) *quorum.BlockerWatch {
 // awaitRecovery waits for the nodes after a try has timed out, and reports whether they recovered
 // before the deadline. The usual cause is a dead or unfinished connection, which is quickly
 // replaced. It does not wait for nodes that are known to be failing.
-func (c *Client) awaitRecovery(ctx context.Context, deadline time.Time) bool {
-	if !c.engine.HasConnections() {
-		return false
+//
+// It returns the deadline, which moves if the nodes turn out to be distant.
+func (c *Client) awaitRecovery(
+	ctx context.Context, o lockOptions, calledAt, deadline time.Time,
+) (_ time.Time, recovered bool) {
+	for moved := c.engine.HasConnections(); moved && !recovered; {
+		limited, cancel := context.WithDeadline(ctx, deadline)
+		recovered = c.engine.AwaitQuorum(limited, minPause/2, c.closing)
+		cancel()
+		later := calledAt.Add(c.tryTimeout(o))
+		if moved = later.After(deadline); moved {
+			deadline = later
+		}
 	}
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	return c.engine.AwaitQuorum(ctx, minPause/2, c.closing)
+	return deadline, recovered
 }
 
 // pause waits for d. It returns false if ctx ends or the client closes first.

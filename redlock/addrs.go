@@ -61,7 +61,7 @@ func (cfg *Config) checkNodes(reject func(string, ...any)) {
 
 // checkClusters validates Clusters, and the Prefix that they need.
 func (cfg *Config) checkClusters(reject func(string, ...any)) {
-	if len(cfg.Clusters) > 0 && !redisnode.HasHashTag(cfg.Prefix) {
+	if slices.ContainsFunc(cfg.Clusters, hasSlots) && !redisnode.HasHashTag(cfg.Prefix) {
 		reject("Prefix %s: a Redis Cluster needs a hash tag in the key prefix%s; set Prefix: %q",
 			safetext.Quoted(cfg.Prefix), redisnode.EmptyTagNote(cfg.Prefix),
 			redisnode.SuggestPrefix(cfg.Prefix))

@@ -110,6 +110,7 @@ func newClient(cfg Config, nodes []redisnode.Node, clk clock.Clock) *Client {
 	c.renewer.client = c
 	c.engine = quorum.New(nodes, quorum.Settings{
 		NodeTimeout:      cfg.NodeTimeout,
+		MaxNodeTimeout:   cfg.maxNodeTimeout,
 		MaxTTL:           cfg.MaxTTL,
 		DriftFactor:      cfg.driftFactor(true),
 		Prefix:           cfg.Prefix,

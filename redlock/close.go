@@ -19,7 +19,7 @@ func (c *Client) Close() error {
 	if !c.initialized() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 4*c.cfg.NodeTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), 4*c.engine.NodeTimeout())
 	defer cancel()
 	return c.closeWithin(ctx)
 }
@@ -83,7 +83,7 @@ func (c *Client) close(ctx context.Context) error {
 	}
 	errs := []error{c.releaseAll(ctx, held)}
 	// Calls in flight finish within this time, unless one of Config.Clients blocks for longer.
-	ctx, cancel := context.WithTimeout(ctx, 4*c.cfg.NodeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 4*c.engine.NodeTimeout())
 	defer cancel()
 	returned := make(chan struct{})
 	go func() { c.calls.Wait(); close(returned) }()

@@ -23,11 +23,15 @@ import (
 // Defaults of Config.
 const (
 	DefaultTTL         = 10 * time.Second
-	DefaultNodeTimeout = 250 * time.Millisecond
-	DefaultDriftFactor = 0.01 // for locks WithoutRenewal; 0.16 for renewed locks
+	DefaultNodeTimeout = 250 * time.Millisecond // with several nodes that are near
+	DefaultDriftFactor = 0.01                   // for locks WithoutRenewal; 0.16 for renewed locks
 
 	DefaultConnectTimeout = redisnode.DefaultConnectTimeout // 5 s
 )
+
+// maxDefaultNodeTimeout limits the default NodeTimeout under a long TTL. A call would otherwise
+// wait for minutes on a connection that a gateway has dropped.
+const maxDefaultNodeTimeout = 5 * time.Second
 
 // renewedDriftFactor is the default drift factor of automatically renewed locks. chrony slews a
 // clock by up to 1 s in 12 s. If a node's clock is sped up at that rate and the holder's clock is
@@ -82,7 +86,8 @@ type Config struct {
 
 	// Clusters are Redis Clusters as your own go-redis clients, for your CA, rotating credentials
 	// or several seed addresses. Each cluster is one node with one vote, and follows Clients in the
-	// order of the nodes. Prefix must have a hash tag. Close does not close the clients.
+	// order of the nodes. Prefix must have a hash tag, except for a Sentinel client from
+	// redis.NewFailoverClusterClient. Close does not close the clients.
 	//
 	// A ClusterClient only says which primary has the keys. Commands go to its client for that
 	// primary, so add hooks with OnNewNode. Its options for reading from replicas do not apply.
@@ -113,8 +118,12 @@ type Config struct {
 	MaxTTL time.Duration
 
 	// NodeTimeout is how long one node may take to answer. A slower node counts as not voting.
-	// TryLock and Unlock take at most twice as long. Default 250 ms, or TTL/4 if that is less. At
-	// most TTL/4, so that a new lock has most of its validity left.
+	// TryLock and Unlock take at most twice as long. At most TTL/4, so that a new lock has most of
+	// its validity left.
+	//
+	// With one node the default is TTL/4, because no other node could answer instead. With several
+	// it is 250 ms, or eight round trips to the slowest node if that is longer. A default never
+	// exceeds TTL/4 or 5 s. To give up sooner on one call, use the deadline of its context.
 	NodeTimeout time.Duration
 
 	// ConnectTimeout limits the time to connect to a node, including DNS, TLS and AUTH. Default 5
@@ -177,6 +186,9 @@ type Config struct {
 	// readOnly is set by the quorumlock command. Client.Nodes then writes nothing, not even to a
 	// new node.
 	readOnly bool
+
+	// maxNodeTimeout is how far a default NodeTimeout may grow. It is 0 if NodeTimeout was set.
+	maxNodeTimeout time.Duration
 
 	// joining holds the nodes that Joining names. withDefaults sets it.
 	joining vote.Set
@@ -261,7 +273,10 @@ func (cfg *Config) fillDurations() {
 		ttl = DefaultTTL
 	}
 	if cfg.NodeTimeout == 0 {
-		cfg.NodeTimeout = min(DefaultNodeTimeout, ttl/4)
+		cfg.maxNodeTimeout = min(maxDefaultNodeTimeout, ttl/4)
+		if cfg.NodeTimeout = cfg.maxNodeTimeout; cfg.nodeCount() > 1 {
+			cfg.NodeTimeout = min(DefaultNodeTimeout, ttl/4)
+		}
 	}
 	if cfg.ConnectTimeout == 0 {
 		cfg.ConnectTimeout = DefaultConnectTimeout

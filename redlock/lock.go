@@ -79,7 +79,7 @@ func (c *Client) newLock(
 		return l, nil
 	}
 	l.state = lost
-	l.hold.Release(0, nil)
+	l.hold.Discard()
 	return nil, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -66,18 +67,30 @@ func checkRedisEntry(entry redis.UniversalClient, prefix string) string {
 		return fmt.Sprintf("a %T hides which server answers; pass the *redis.Client or"+
 			" *redis.ClusterClient inside it, and add any instrumentation with AddHook", entry)
 	}
-	_, isCluster := entry.(*redis.ClusterClient)
+	cluster, isCluster := entry.(*redis.ClusterClient)
 	switch pointer := reflect.ValueOf(entry); {
 	case pointer.IsNil():
 		return fmt.Sprintf("a nil %T%s", entry, create)
 	case pointer.Elem().IsZero():
 		return fmt.Sprintf("an empty %T%s", entry, create)
-	case isCluster && !redisnode.HasHashTag(prefix):
-		return fmt.Sprintf("a *redis.ClusterClient, even one for Sentinel, needs a hash tag in"+
+	case isCluster && hasSlots(cluster) && !redisnode.HasHashTag(prefix):
+		return fmt.Sprintf("a *redis.ClusterClient needs a hash tag in"+
 			" Prefix %s%s; set Prefix: %q", safetext.Quoted(prefix), redisnode.EmptyTagNote(prefix),
 			redisnode.SuggestPrefix(prefix))
 	}
 	return ""
+}
+
+// hasSlots reports whether a client may spread its keys over several primaries. Only one from
+// redis.NewFailoverClusterClient never does. go-redis shows that origin nowhere but in the name of
+// its ClusterSlots function; an application's own function may well name several primaries.
+func hasSlots(client *redis.ClusterClient) bool {
+	if client == nil || client.Options() == nil || client.Options().ClusterSlots == nil {
+		return true
+	}
+	name := func(f any) string { return runtime.FuncForPC(reflect.ValueOf(f).Pointer()).Name() }
+	return !strings.HasPrefix(name(client.Options().ClusterSlots),
+		name(redis.NewFailoverClusterClient)+".")
 }
 
 // describeDuplicateEntry is describeDuplicate for two valid entries of Redis. a may be nil.

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/alicebob/miniredis/v2"
+	"github.com/alicebob/miniredis/v2/server"
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/redlock"
@@ -108,5 +110,81 @@ func TestMiniredisGetsNoSubscriptionBreakerOrWarning(t *testing.T) {
 	}
 	if text := logs.String(); text != "" { // an open circuit breaker is a warning too
 		t.Errorf("got warnings: %s", text)
+	}
+}
+
+// A spanHook counts the pipelines about the lock "traced", by the span in their context.
+type spanHook struct {
+	mu    sync.Mutex
+	spans map[any]int
+}
+
+type spanKey struct{}
+
+func (*spanHook) DialHook(next redis.DialHook) redis.DialHook          { return next }
+func (*spanHook) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
+
+func (h *spanHook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return func(ctx context.Context, cmds []redis.Cmder) error {
+		if contains(cmds[0].String(), "traced") {
+			h.mu.Lock()
+			h.spans[ctx.Value(spanKey{})]++
+			h.mu.Unlock()
+		}
+		return next(ctx, cmds)
+	}
+}
+
+func TestHooksGetTheValuesOfALoneCaller(t *testing.T) {
+	t.Parallel()
+	hook := &spanHook{spans: make(map[any]int)}
+	rdb := redis.NewClient(&redis.Options{Addr: miniredis.RunT(t).Addr()})
+	rdb.AddHook(hook)
+	c := clientOn(t, new(logBuffer), rdb)
+	in := func(span string) context.Context { return context.WithValue(t.Context(), spanKey{}, span) }
+	l, err := c.Lock(in("lock"), "traced", redlock.WithoutRenewal())
+	wantErr(t, err)
+	wantErr(t, l.Extend(in("extend")))
+	_, err = c.Inspect(in("inspect"), "traced")
+	wantErr(t, err)
+	ended, cancel := context.WithCancel(in("unlock"))
+	cancel()
+	wantErr(t, l.Unlock(ended))
+	hook.mu.Lock()
+	defer hook.mu.Unlock()
+	if len(hook.spans) != 4 || hook.spans[nil] > 0 {
+		t.Errorf("got pipelines by span %v, want some for each of four calls, and no others", hook.spans)
+	}
+}
+
+func TestOnlySentinelsClusterClientNeedsNoHashTag(t *testing.T) {
+	t.Parallel()
+	primary, sentinel := miniredis.RunT(t), miniredis.RunT(t)
+	wantErr(t, primary.Set("report", "another library"))
+	wantErr(t, sentinel.Server().Register("SENTINEL", func(peer *server.Peer, _ string, args []string) {
+		if args[0] == "get-master-addr-by-name" {
+			peer.WriteStrings([]string{primary.Host(), primary.Port()})
+		} else {
+			peer.WriteLen(0)
+		}
+	}))
+	failover := redis.NewFailoverClusterClient(&redis.FailoverOptions{MasterName: "main",
+		SentinelAddrs: []string{sentinel.Addr()}})
+	sharded := redis.NewClusterClient(&redis.ClusterOptions{
+		ClusterSlots: func(context.Context) ([]redis.ClusterSlot, error) { return nil, nil }})
+	for rdb, want := range map[*redis.ClusterClient]error{
+		failover: redlock.ErrHeld, sharded: redlock.ErrInvalid,
+	} {
+		t.Cleanup(func() { rdb.Close() })
+		for _, cfg := range []redlock.Config{
+			{Redis: []redis.UniversalClient{rdb}}, {Clusters: []*redis.ClusterClient{rdb}},
+		} {
+			cfg.TTL, cfg.NodeTimeout = time.Minute, 15*time.Second
+			c, err := newClient(t, cfg)
+			if err == nil {
+				_, err = c.TryLock(t.Context(), "report")
+			}
+			wantErr(t, err, want)
+		}
 	}
 }

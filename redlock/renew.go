@@ -60,7 +60,7 @@ func (l *Lock) renew() bool {
 		l.renewing, l.renewAt = false, l.until
 		return false
 	}
-	l.extend(now, ttl, 0, func(extension quorum.Extension, err error) {
+	l.extend(context.Background(), now, ttl, 0, func(extension quorum.Extension, err error) {
 		l.onRenewed(extension, err)
 		l.client.renewer.done()
 	})
@@ -103,7 +103,8 @@ func (l *Lock) extendTTL(now clock.Reading) (time.Duration, bool) {
 // without holding l.mu. Called with l.mu held, which it releases temporarily. If limit is not 0,
 // a success limits the lock to that time from now.
 func (l *Lock) extend(
-	now clock.Reading, ttl, limit time.Duration, done func(quorum.Extension, error),
+	ctx context.Context, now clock.Reading, ttl, limit time.Duration,
+	done func(quorum.Extension, error),
 ) {
 	refreshCounter := now.Since(l.counterRefreshedAt) >= counterRefreshInterval
 	if refreshCounter {
@@ -119,7 +120,7 @@ func (l *Lock) extend(
 	// If nodes are known to be failing, the engine may call back before Extend returns. If an
 	// Unlock runs in between, this extend finds no key, and its verdict is ignored.
 	l.mu.Unlock()
-	l.hold.Extend(ttl, refreshCounter, decided, l.repair)
+	l.hold.ExtendContext(ctx, ttl, refreshCounter, decided, l.repair)
 	l.mu.Lock()
 }
 
@@ -259,7 +260,7 @@ func (l *Lock) extendNow(ctx context.Context, d *time.Duration) error {
 		l.mu.Unlock()
 		return err
 	}
-	l.extend(now, ttl, limit, func(extension quorum.Extension, err error) {
+	l.extend(ctx, now, ttl, limit, func(extension quorum.Extension, err error) {
 		if err == nil {
 			l.mu.Lock()
 			if l.state == held {

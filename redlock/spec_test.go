@@ -65,7 +65,7 @@ func TestSpecSingleInstanceReleaseOfAnotherClientsKey(t *testing.T) {
 		time.Sleep(specTTL + time.Second)
 		other := f.mustLock(b, "k")
 		a.cut(false, 0)
-		time.Sleep(time.Second)
+		time.Sleep(specTTL/4 + time.Second) // the requests that were lost have timed out
 		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld)
 		f.wantKeys("k", 1)
 		f.wantHeld(other)

@@ -26,9 +26,9 @@ type releaseCall struct {
 
 // Unlock releases the lock. It deletes only this lock's keys, never another client's. The lock is
 // unusable as soon as Unlock is called: its context ends and renewal stops. Unlock blocks until a
-// majority of the nodes is known not to have the key, for at most 2 x NodeTimeout. It ignores ctx,
-// so a deferred Unlock still works after ctx has ended. Nodes that did not confirm are retried in
-// the background until the key expires.
+// majority of the nodes is known not to have the key, for at most 2 x NodeTimeout. It uses only
+// the values of ctx, so a deferred Unlock still works after ctx has ended. Nodes that did not
+// confirm are retried in the background until the key expires.
 //
 // Unlock may be called again; after a success it returns nil. Errors:
 //
@@ -49,7 +49,7 @@ type releaseCall struct {
 //
 // If a hook or a proxy repeats the release, Unlock can return ErrLost although it released the
 // lock.
-func (l *Lock) Unlock(_ context.Context) error {
+func (l *Lock) Unlock(ctx context.Context) error {
 	if l == nil || l.client == nil {
 		return &RoundError{Op: "unlock", kinds: []error{ErrNotHeld}}
 	}
@@ -68,7 +68,7 @@ func (l *Lock) Unlock(_ context.Context) error {
 	call := l.lastRelease
 	// Share a release that is in flight. Repeat a failed one, unless it showed a loss.
 	if call == nil || call.done && !call.foundLost {
-		call = l.release()
+		call = l.release(ctx)
 	}
 	l.mu.Unlock()
 	call.wg.Wait() // bounded, because every request completes by its deadline
@@ -76,7 +76,7 @@ func (l *Lock) Unlock(_ context.Context) error {
 }
 
 // release starts a release round. Called with l.mu held, which it releases temporarily.
-func (l *Lock) release() *releaseCall {
+func (l *Lock) release(ctx context.Context) *releaseCall {
 	c := l.client
 	call := &releaseCall{lock: l, began: c.clock.Now()}
 	call.held = call.began.Since(l.wonAt)
@@ -86,7 +86,7 @@ func (l *Lock) release() *releaseCall {
 	l.releaseSent = l.releaseSent || !call.lostBefore
 	l.mu.Unlock()
 	defer l.mu.Lock()
-	l.hold.Release(max(l.options.minHold-call.held, 0), call.decided)
+	l.hold.ReleaseContext(ctx, max(l.options.minHold-call.held, 0), call.decided)
 	return call
 }
 

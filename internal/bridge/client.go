@@ -86,6 +86,8 @@ func FailureOf(out quorum.Outcome) Failure {
 	case out.Err != nil:
 	case out.Verdict == vote.Split:
 		f.Detail = "the votes are split between contenders"
+	case out.OwnKeys:
+		f.Detail = "an earlier attempt of this client reached the nodes late; try again"
 	case out.RaiseFailed:
 		f.Detail = "too few nodes stored the fencing token in time"
 	}

@@ -42,7 +42,7 @@ func DialForPrefix(addr, prefix string, timeout, connectTimeout time.Duration) (
 }
 
 // WrapCluster returns a node for the caller's client, which the caller still owns. The prefix must
-// have a hash tag.
+// have a hash tag, unless one primary has all slots.
 func WrapCluster(
 	client *redis.ClusterClient, name, prefix string, timeout, connectTimeout time.Duration,
 ) *ClusterNode {

@@ -32,6 +32,7 @@ type sentBatch struct {
 	requests []*Request
 	answers  []Answer
 	sentAt   time.Time
+	timeout  time.Duration
 	resent   bool // after an error
 }
 
@@ -77,7 +78,7 @@ func (s *sender) maySend() bool {
 	case n >= maxStuck:
 		return false
 	}
-	gap := s.rtt.slowAfter(s.m.timeout)
+	gap := s.rtt.slowAfter(s.m.Timeout())
 	if n < s.rtt.maxInFlight() {
 		gap = min(gap, s.rtt.spacing())
 	}
@@ -102,7 +103,7 @@ func (s *sender) nextBatch(now time.Time) *sentBatch {
 		b = &sentBatch{requests: make([]*Request, 0, n), answers: make([]Answer, 0, n)}
 		b.batch.Calls = make([]redisnode.Call, 0, n)
 	}
-	b.sentAt, b.batch.Distinct = now, true
+	b.sentAt, b.timeout, b.batch.Distinct = now, s.m.Timeout(), true
 	taken, locks := 0, 0
 	for taken < len(s.queue) && len(b.requests) < MaxBatch { // enqueueNext can extend the queue
 		r := s.queue[taken]
@@ -133,7 +134,7 @@ func (s *sender) nextBatch(now time.Time) *sentBatch {
 	if len(s.queue) > 0 && s.maySend() { // if false, maySend sets the timer for the rest
 		s.wakeBy(now)
 	}
-	s.wakeBy(now.Add(s.m.timeout))
+	s.wakeBy(now.Add(b.timeout))
 	return b
 }
 

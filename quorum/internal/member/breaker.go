@@ -31,7 +31,8 @@ type breaker struct {
 	failure  error       // why the breaker is open; nil if it is closed
 	timer    *time.Timer // of the next probe
 	interval time.Duration
-	probes   int // in flight
+	probes   int       // in flight
+	probedAt time.Time // when the last one was sent
 }
 
 // err returns why no request can be sent now, or nil. Called with m.mu held.
@@ -61,7 +62,7 @@ func (b *breaker) open(err error) (dropped []*Request, opened bool) {
 	}
 	b.failure, b.interval = err, FirstProbeDelay
 	if b.timer == nil {
-		b.timer = time.AfterFunc(b.interval, b.probe)
+		b.timer = time.AfterFunc(b.interval, b.probeWhenDue)
 	} else {
 		b.timer.Reset(b.interval)
 	}
@@ -72,6 +73,23 @@ func (b *breaker) open(err error) (dropped []*Request, opened bool) {
 // probeIfOpen closes the breaker at once if the node is back, not only at the next scheduled probe.
 func (b *breaker) probeIfOpen() {
 	if b.isOpen() {
+		b.probe()
+	}
+}
+
+// probeWhenDue spreads unanswered probes over a long timeout. If all were sent at its start, none
+// could find the node until its end.
+func (b *breaker) probeWhenDue() {
+	m := b.m
+	m.mu.Lock()
+	timeout := m.Timeout()
+	wait := timeout/maxProbes - time.Since(b.probedAt)
+	early := b.probes > 0 && wait > 0 && timeout > maxProbeInterval && !m.closed
+	if early {
+		b.timer.Reset(min(wait, b.interval))
+	}
+	m.mu.Unlock()
+	if !early {
 		b.probe()
 	}
 }
@@ -91,9 +109,10 @@ func (b *breaker) probe() {
 		return
 	}
 	b.probes++
+	b.probedAt = time.Now()
 	m.mu.Unlock()
 
-	ctx, cancel := context.WithTimeout(context.Background(), m.timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), m.Timeout())
 	err := m.exec(ctx, &redisnode.Batch{})
 	cancel()
 	if err == nil {
@@ -133,7 +152,7 @@ func (b *breaker) repeatHandshake() error {
 	}
 	m.guard.forgetDataset()
 	m.mu.Unlock()
-	ctx, cancel := context.WithTimeout(context.Background(), handshakeTrips*m.timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), handshakeTrips*m.Timeout())
 	defer cancel()
 	_, err := m.guard.handshake(ctx)
 	return err

@@ -79,7 +79,7 @@ func (c *nodeClock) sample(
 func (m *member) sampleClock() {
 	done := make(chan struct{})
 	m.sender.submit(&Request{command: m.commands.Time(), to: doneReceiver(done),
-		node: int16(m.index), deadline: m.Timestamp(time.Now().Add(m.timeout))})
+		node: int16(m.index), deadline: m.Timestamp(time.Now().Add(m.Timeout()))})
 	<-done
 }
 

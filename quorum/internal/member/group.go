@@ -21,6 +21,9 @@ type Settings struct {
 	Prefix      string        // of all keys
 	Clock       clock.Clock
 
+	// MaxNodeTimeout, if it is above NodeTimeout, lets that timeout grow for distant nodes.
+	MaxNodeTimeout time.Duration
+
 	// Guard enables the restart guard: a node that lost its data does not vote for MaxTTL.
 	Guard bool
 
@@ -61,6 +64,7 @@ type env struct {
 	created   time.Time       // timestamps count from here
 	stopped   <-chan struct{} // ends background work
 	connected bool            // see HasConnections
+	timed     []timedNode     // see Timeout
 }
 
 func (e *env) now() clock.Reading { return e.settings.Clock.Now() }
@@ -102,6 +106,9 @@ func NewGroup(
 	g.hints = &hints{channel: commands.Keys.ControlChannel(), watchers: make(map[*func()]bool)}
 	for i, node := range nodes {
 		g.members = append(g.members, newMember(g, node, i))
+		if timed, ok := node.(timedNode); ok {
+			g.timed = append(g.timed, timed)
+		}
 	}
 	g.preferred.members = g.members
 	g.preferred.choose(len(nodes), g.quorum(), settings.Joining)

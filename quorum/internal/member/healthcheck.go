@@ -178,7 +178,7 @@ func (h *healthCheck) check() (refusal, err error) {
 	if refusal := m.guard.backoff.anyErr(); refusal != nil {
 		return refusal, nil
 	}
-	ctx, cancel := context.WithTimeout(h.ctx, handshakeTrips*m.timeout)
+	ctx, cancel := context.WithTimeout(h.ctx, handshakeTrips*m.Timeout())
 	defer cancel()
 	refusal, err = m.fullHandshake(ctx, modeNormal)
 	// Other connections in the pool may have broken too.

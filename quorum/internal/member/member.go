@@ -20,8 +20,7 @@ import (
 // The order of locking is member, guard, backoff, and then any one of the others.
 type member struct {
 	*link
-	index   int
-	timeout time.Duration // of a batch
+	index int
 
 	guard    *guard
 	notifier *notifier
@@ -48,7 +47,7 @@ type member struct {
 }
 
 func newMember(g *Group, node redisnode.Node, index int) *member {
-	m := &member{index: index, timeout: g.settings.NodeTimeout,
+	m := &member{index: index,
 		preferred: &g.preferred, workers: &g.workers, servers: &g.servers,
 		notifier: &notifier{settings: &g.settings, node: index}}
 	m.link = &link{env: g.env, node: node, clock: &nodeClock{env: g.env,
@@ -78,7 +77,7 @@ func (m *member) isJoining() bool { return m.settings.Joining.Has(m.index) }
 // send runs a batch under the restart guard, and retries after an error, which usually means that a
 // connection has died. Every command is idempotent, because it recognises its own owner token.
 func (m *member) send(b *sentBatch) error {
-	ctx, cancel := context.WithTimeout(context.Background(), m.timeout)
+	ctx, cancel := context.WithTimeout(b.callerValues(), b.timeout)
 	defer cancel()
 	for {
 		err := m.guard.run(ctx, &b.batch)

@@ -109,7 +109,7 @@ func (p *preferred) holdUntil(m *member, r *Request) time.Duration {
 	}
 	switch r.command.Script {
 	case script.Acquire, script.Await, script.Release, script.Extend, script.Inspect, script.Note:
-		nextBatch := m.sender.lastSent + min(maxHoldBack, m.timeout/8)
+		nextBatch := m.sender.lastSent + min(maxHoldBack, m.settings.NodeTimeout/8)
 		return min(nextBatch, (m.Timestamp(time.Now())+r.deadline)/2)
 	}
 	return 0
@@ -187,7 +187,7 @@ func (s *sender) responsiveness() (_ rtt, responsive bool) {
 	defer m.mu.Unlock()
 	responsive = m.breaker.err() == nil
 	if len(s.batches) > 0 && responsive {
-		responsive = time.Since(s.batches[0].sentAt) < max(s.rtt.slowAfter(m.timeout), maxHoldBack)
+		responsive = time.Since(s.batches[0].sentAt) < max(s.rtt.slowAfter(m.Timeout()), maxHoldBack)
 	}
 	return s.rtt, responsive
 }

@@ -34,9 +34,11 @@ type readRequest struct {
 	weight int
 	urgent bool        // the scheduler needs it, so it goes before the application's reads
 	done   chan Answer // buffered for the one answer
+	caller context.Context
 }
 
 func (r *readRequest) Receive(_ *Request, a Answer) { r.done <- a }
+func (r *readRequest) Caller() context.Context      { return r.caller }
 
 // A readQueue holds the reads of one node. Reads go in small batches of their own, so locks and
 // ticks neither queue behind reads nor fail with them.
@@ -93,8 +95,9 @@ func (g *Group) ReadMany(
 
 func (q *readQueue) read(ctx context.Context, r *readRequest) (string, error) {
 	m := q.m
+	r.caller = ctx
 	q.submit(r)
-	timer := time.NewTimer(m.timeout)
+	timer := time.NewTimer(m.Timeout())
 	defer timer.Stop()
 	for {
 		select {
@@ -105,7 +108,7 @@ func (q *readQueue) read(ctx context.Context, r *readRequest) (string, error) {
 		case <-timer.C:
 		}
 		m.mu.Lock()
-		left := m.timeout - time.Since(q.lastReply)
+		left := m.Timeout() - time.Since(q.lastReply)
 		m.mu.Unlock()
 		if left <= 0 {
 			q.pingAfterFailure()
@@ -120,7 +123,7 @@ func (q *readQueue) read(ctx context.Context, r *readRequest) (string, error) {
 func (q *readQueue) submit(r *readRequest) {
 	m := q.m
 	r.to, r.read, r.done = r, true, make(chan Answer, 1)
-	r.deadline = m.Timestamp(time.Now().Add(m.timeout)) // applies only while r is chained
+	r.deadline = m.Timestamp(time.Now().Add(m.Timeout())) // applies only while r is chained
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.breaker.err(); err != nil {
@@ -166,7 +169,7 @@ func (q *readQueue) startBatches() {
 	m, now := q.m, time.Now()
 	slots := min(q.bestRTT().maxInFlight(), maxReadBatches)
 	for _, b := range q.batches {
-		if now.Sub(b.sentAt) < m.timeout { // a client that ignores deadlines keeps older ones
+		if now.Sub(b.sentAt) < b.timeout { // a client that ignores deadlines keeps older ones
 			slots--
 		}
 	}
@@ -197,7 +200,7 @@ func (q *readQueue) nextBatch(now time.Time) (b *sentBatch, weight int) {
 		for len(*queue) > 0 {
 			if r := (*queue)[0]; !r.answered {
 				if b == nil { // reads need no order
-					b = &sentBatch{sentAt: now, batch: redisnode.Batch{Distinct: true}}
+					b = &sentBatch{timeout: q.m.Timeout(), sentAt: now, batch: redisnode.Batch{Distinct: true}}
 				} else if weight+r.weight > q.limit {
 					return b, weight
 				}
@@ -235,7 +238,7 @@ func (q *readQueue) deliver(b *sentBatch, weight int, err error) {
 		q.lastReply = now
 		q.rtt.add(took)
 		trip := q.bestRTT().shortest()
-		q.adjustLimit(weight, took-trip, (m.timeout-trip)/8)
+		q.adjustLimit(weight, took-trip, (m.Timeout()-trip)/8)
 	} else {
 		q.limit = max(min(q.limit, weight)/2, heavyRead)
 	}
@@ -280,7 +283,7 @@ func (q *readQueue) pingAfterFailure() {
 	m.mu.Unlock()
 	if !pinging {
 		m.sender.submit(&Request{command: m.commands.Ping(), to: pingReceiver{q},
-			deadline: m.Timestamp(time.Now().Add(2 * m.timeout)), notBefore: sendNow})
+			deadline: m.Timestamp(time.Now().Add(2 * m.Timeout())), notBefore: sendNow})
 	}
 }
 

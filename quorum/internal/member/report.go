@@ -110,7 +110,7 @@ func (g *Group) TimeoutErr(node int) error { return g.members[node].explainTimeo
 func askEach[T any](
 	ctx context.Context, g *Group, nodes vote.Set, ask func(*member, context.Context) T,
 ) ([]T, vote.Set) {
-	ctx, cancel := context.WithTimeout(ctx, g.settings.NodeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, g.Timeout())
 	defer cancel()
 	var mu sync.Mutex // guards results and answered
 	results, answered := make([]T, len(g.members)), vote.Set(0)

@@ -251,7 +251,7 @@ func (s *sender) wake() {
 func (s *sender) expire(now time.Time) (expired expiry, stuck bool) {
 	expired.now = s.m.Timestamp(now)
 	for _, b := range s.batches {
-		deadline := b.sentAt.Add(s.m.timeout)
+		deadline := b.sentAt.Add(b.timeout)
 		stuck = stuck || !deadline.After(now) && b.hasUnanswered()
 		for _, r := range b.requests {
 			expired.addChain(r)

@@ -1,0 +1,77 @@
+package quorum
+
+import (
+	"sync"
+
+	"github.com/quorumlock/quorumlock/quorum/internal/member"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// An acquire that has timed out can reach a node after its own release (docs/design.md, P3). Its
+// key then blocks a name that has no holder. The engine deletes such a key as soon as it sees it:
+// in the late answer, or in the refusal of a later attempt.
+
+// minAbandoned is how many owner tokens an engine remembers at least: those of four full windows of
+// attempts. Attempts that reach no node do not count, so an outage adds about one window.
+const minAbandoned = 4 * MaxBatch
+
+// abandonedTokens holds the owner tokens of the latest failed attempts that may have left a key.
+type abandonedTokens struct {
+	mu           sync.Mutex // guards the fields below
+	newer, older map[string]bool
+}
+
+func (t *abandonedTokens) add(token string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.newer == nil || len(t.newer) >= minAbandoned {
+		t.newer, t.older = make(map[string]bool), t.newer
+	}
+	t.newer[token] = true
+}
+
+func (t *abandonedTokens) has(token string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.newer[token] || t.older[token]
+}
+
+// Discard releases a lock that was won too late to be used. Like the keys of a failed attempt, its
+// keys do not count as a holder for this engine. Discard does not block.
+func (h *Hold) Discard() {
+	h.engine.abandoned.add(h.token)
+	h.Release(0, nil)
+}
+
+// clearOwnKeys handles a failed attempt at a lock. It remembers the attempt, and releases the keys
+// of earlier attempts that have refused it. The nodes get these releases before the next attempt.
+func (a *attempt) clearOwnKeys(out *Outcome) {
+	h, e := a.hold, a.engine()
+	own := make(map[string]bool)
+	h.mu.Lock()
+	if h.touched != 0 && (out.Verdict != vote.Held || h.unanswered != 0) {
+		e.abandoned.add(h.token)
+	}
+	for _, v := range a.votes {
+		if v.Kind == vote.Refused && e.abandoned.has(v.Holder) {
+			own[v.Holder] = true
+		}
+	}
+	h.mu.Unlock()
+	for token := range own {
+		e.Release(Keys{Name: h.name, Token: token, TTL: h.TTL(), Nodes: e.healthyNodes()}, 0)
+	}
+	if own[out.Holder] && (out.Verdict == vote.Held || out.Verdict == vote.Split) {
+		out.Verdict, out.OwnKeys = vote.NoQuorum, true
+		out.Holder, out.Remaining, out.Recheck = "", 0, 0
+	}
+}
+
+// clearLateKey releases the key that a late answer may have set, if the attempt's keys were
+// released before. The claim of a tick is left to expire, because its TTL is short.
+func (a *attempt) clearLateKey(node int, got member.Answer) {
+	h := a.hold
+	if a.tick == nil && (got.Reply != "" || got.Void) && h.freed.Load() {
+		h.engine.Release(h.keys(1<<node), 0)
+	}
+}
