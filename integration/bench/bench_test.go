@@ -28,6 +28,7 @@ func TestSuitesPrintTheirTables(t *testing.T) {
 		"handoff":  {run{rounds: 1, duration: moment}, "16 waiters redsync fail-fast"},
 		"election": {run{rounds: 5}, "20 quorumlock 0 0"},
 		"tick":     {run{replicas: 1, duration: 5 * time.Second}, "messages/tick 1"},
+		"idle":     {run{duration: moment}, "10 jobs on 3 replicas"},
 		"fleet":    {run{replicas: 2, jobs: 3, duration: time.Second}, "CPU/tick of a node 1"},
 	} {
 		t.Run(suite, func(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,6 +26,10 @@ type lockCase struct {
 	pause   time.Duration // of the only caller after each unlock; not counted
 }
 
+// occasional is the pause before an occasional lock. Each turn of that case is one lock of a new
+// name, so that the table shows the median lock.
+const occasional = 100 * time.Millisecond
+
 // locks is the suite of that name.
 func locks(ctx context.Context, r *run) (t report.Table, err error) {
 	r.rounds, r.duration = cmp.Or(r.rounds, 5), cmp.Or(r.duration, 700*time.Millisecond)
@@ -32,7 +38,8 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 		Method: fmt.Sprintf("An operation is one lock and its unlock. All callers are in one"+
 			" process, and each has its own name. The libraries take turns for %v, in %d rounds."+
 			" The bare scripts are quorumlock's, sent to a majority without a library. With"+
-			" \"fsync\", the node has appendfsync always.", r.duration, r.rounds),
+			" \"fsync\", the node has appendfsync always. An occasional lock has a new name, and"+
+			" follows %v of idleness.", r.duration, r.rounds, occasional),
 	}
 	durable, err := startNodes(ctx, 1, redisproc.WithConfig("appendonly yes", "appendfsync always"))
 	if err != nil {
@@ -40,6 +47,7 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 	}
 	defer func() { err = errors.Join(err, durable.Close()) }()
 	for _, c := range []lockCase{
+		{"1 node, occasional", r.nodes[:1], 1, occasional},
 		{"5 nodes, 1 caller, 5 ms apart", r.nodes, 1, 5 * time.Millisecond},
 		{"5 nodes, 1 caller", r.nodes, 1, 0},
 		{"5 nodes, 64 callers", r.nodes, 64, 0},
@@ -49,9 +57,16 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 		{"1 node, fsync, 1 caller", durable, 1, 0},
 		{"1 node, fsync, 64 callers", durable, 64, 0},
 	} {
+		if !strings.Contains(c.label, r.only) {
+			continue
+		}
+		turns := *r
+		if c.pause == occasional {
+			turns.rounds *= max(1, int(r.duration/occasional))
+		}
 		all, err := c.open(ctx, r.libraries)
 		if err == nil {
-			err = r.takeTurns(ctx, &t, c.label, c.nodes, all)
+			err = turns.takeTurns(ctx, &t, c.label, c.nodes, all)
 		}
 		if err := errors.Join(err, closeAll(all)); err != nil {
 			return t, err
@@ -62,6 +77,9 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 
 // open returns the libraries and the baseline. The caller closes them, even after an error.
 func (c lockCase) open(ctx context.Context, libs []peers.Library) (all []contestant, err error) {
+	if len(c.nodes) == 1 {
+		libs = append(slices.Clip(libs), peers.Redislock())
+	}
 	for _, lib := range libs {
 		client, err := lib.Open(ctx, c.nodes.Addrs(), nil)
 		if err != nil {
@@ -89,10 +107,23 @@ func (c lockCase) open(ctx context.Context, libs []peers.Library) (all []contest
 		}}), nil
 }
 
+// lockAfterPause times one occasional lock.
+func lockAfterPause(ctx context.Context, client peers.Client, name string) tally {
+	sleep.For(ctx, occasional)
+	start := time.Now()
+	if peers.LockUnlock(ctx, client, name) != nil {
+		return tally{failed: 1}
+	}
+	return tally{operations: 1, busy: time.Since(start)}
+}
+
 // loop locks and unlocks for about d.
 func (c lockCase) loop(
 	ctx context.Context, lib *peers.Library, client peers.Client, d time.Duration,
 ) tally {
+	if c.pause == occasional {
+		return lockAfterPause(ctx, client, lib.Key(c.label, time.Now().UnixNano()))
+	}
 	var pairs, failed, paused atomic.Int64
 	var callers sync.WaitGroup
 	start := time.Now()

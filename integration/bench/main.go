@@ -27,6 +27,7 @@ import (
 // suites are the measurements, by name. Each returns its table, even if it fails.
 var suites = map[string]func(context.Context, *run) (report.Table, error){
 	"locks": locks, "handoff": handoffs, "election": elections, "tick": ticks, "fleet": fleet,
+	"idle": idle,
 	"schedulers": func(ctx context.Context, r *run) (report.Table, error) {
 		result, err := schedulers.Measure(ctx, r.progress)
 		for _, failure := range result.Failures() {
@@ -36,7 +37,7 @@ var suites = map[string]func(context.Context, *run) (report.Table, error){
 	},
 }
 
-const suiteNames = "locks, handoff, election, tick, fleet or schedulers"
+const suiteNames = "locks, handoff, election, tick, fleet, idle or schedulers"
 
 const (
 	defaultNodes = 5
@@ -48,6 +49,7 @@ type run struct {
 	rounds, jobs, replicas int
 	duration               time.Duration
 	spread, dead, source   bool
+	only                   string
 
 	libraries []peers.Library // quorumlock is first
 	nodes     redisproc.Nodes
@@ -62,7 +64,8 @@ func main() {
 	suite := flag.String("suite", "locks", suiteNames)
 	flag.IntVar(&r.rounds, "rounds", 0, "locks, handoff: rounds (default 5); election: 300")
 	flag.DurationVar(&r.duration, "for", 0, "locks, handoff: one turn (default 700ms); tick: the"+
-		" whole measurement (default 30s); fleet: the period of the jobs (default 1m)")
+		" whole measurement (default 30s); fleet: the period of the jobs (default 1m); idle: 5m")
+	flag.StringVar(&r.only, "case", "", "locks: only the cases whose names contain this text")
 	flag.IntVar(&r.replicas, "replicas", 0, "tick: replicas (default 3); fleet: 50")
 	flag.IntVar(&r.jobs, "jobs", 0, "fleet: jobs (default 1000)")
 	flag.BoolVar(&r.spread, "spread", false, "fleet: spread the jobs over the period's seconds")

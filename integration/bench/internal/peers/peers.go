@@ -36,7 +36,7 @@ type Lock interface {
 	Unlock(ctx context.Context) error
 }
 
-// All returns every library. The first is quorumlock.
+// All returns the libraries that work on any number of nodes. The first is quorumlock.
 func All() []Library {
 	set := []string{"set"}
 	return []Library{
