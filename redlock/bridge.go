@@ -55,9 +55,10 @@ func (c *Client) access() bridge.Access {
 			}
 			return nil
 		},
-		Hold:    func(lock any) *quorum.Hold { return lock.(*Lock).hold },
-		Error:   func(op, name string, f bridge.Failure) error { return c.noQuorumError(op, name, f) },
-		Explain: explain,
+		Hold:        func(lock any) *quorum.Hold { return lock.(*Lock).hold },
+		Error:       func(op, name string, f bridge.Failure) error { return c.noQuorumError(op, name, f) },
+		Predecessor: func(lock any) *bridge.Holder { return lock.(*Lock).predecessor },
+		Explain:     explain,
 	}
 }
 

@@ -185,7 +185,7 @@ func TestJoiningNodeCountsTowardsTheMajority(t *testing.T) {
 		if round := f.roundError(err); !quorum.FailedBySilence(round.Errs, round.Nodes) {
 			f.Errorf("%v does not count as a timeout", err)
 		}
-		synctest.Wait()
+		time.Sleep(4 * time.Second) // brief timeouts are no lost quorum
 		if !contains(log.String(), "quorum lost") {
 			f.Errorf("got the log\n%s\nwant the loss of the quorum", &log)
 		}

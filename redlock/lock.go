@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -21,6 +22,8 @@ type Lock struct {
 	options holdOptions
 	base    context.Context // the acquiring call's context, for its values only
 	wonAt   clock.Reading   // start of the winning round
+
+	predecessor *bridge.Holder // see bridge.Access
 
 	index int           // index in renewer.locks, or -1; guarded by renewer.mu
 	due   time.Duration // when the renewer next checks it; guarded by renewer.mu

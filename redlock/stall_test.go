@@ -116,3 +116,20 @@ func TestKeyOfAFailedAttemptIsNoHolder(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyLastingTimeoutsAreALostQuorum(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		log := &logBuffer{}
+		u := f.user(redlock.Config{Logger: log.logger()})
+		f.warmUp(u)
+		for _, seconds := range []time.Duration{2, 2, 2, 2, 5} {
+			freeze(seconds*time.Second, f.nodes...)
+			f.wantErr(f.tryLock(u, "k"), redlock.ErrNoQuorum)
+			time.Sleep((seconds + 1) * time.Second)
+			if lost := contains(log.String(), "quorum lost"); lost != (seconds == 5) {
+				f.Fatalf("after a stall of %d s, got the log:\n%s", seconds, log)
+			}
+		}
+	})
+}

@@ -16,6 +16,10 @@ const (
 	maxVoteCheckDelay = time.Second
 	// minVoteCheckDelay prevents a busy loop if a node's clock is slightly slow.
 	minVoteCheckDelay = 10 * time.Millisecond
+	// maxSilentChecks is how many timed checks must find nodes still timing out before that counts
+	// as a lost quorum. In a burst a process can be too busy to read the answers of healthy nodes.
+	// Counting checks, and not time, lets the probes run in between.
+	maxSilentChecks = 3
 )
 
 // A voteLog holds what a Client needs to log the end of a quarantine, and the loss and return of
@@ -25,8 +29,27 @@ type voteLog struct {
 	known       vote.Set    // nodes that have answered or failed at least once
 	failed      vote.Set    // nodes that have failed or restarted, and have not voted since
 	quarantined vote.Set    // nodes whose end of quarantine is still to be logged
-	lostAt      time.Time   // when the quorum was lost; zero if no loss is outstanding
 	timer       *time.Timer // of the next check; nil until one is needed
+	outage
+}
+
+// An outage is a period without a quorum. The zero value means that there is none.
+type outage struct {
+	lostAt time.Time
+	checks int // by the timer
+	logged bool
+}
+
+// observe records a check that has found no quorum, and reports whether to log the loss now.
+// certain says that timeouts alone do not explain it, and timed that the timer started the check.
+func (o *outage) observe(certain, timed bool) bool {
+	if o.lostAt.IsZero() {
+		o.lostAt = time.Now()
+	} else if timed {
+		o.checks++
+	}
+	o.logged = certain || o.checks >= maxSilentChecks
+	return o.logged
 }
 
 // A voteChange is the result of one check of the nodes.
@@ -68,6 +91,7 @@ func (c *Client) checkVotes(reported, failed vote.Set) (change voteChange) {
 	}
 	v.known |= reported | c.engine.Joining()
 	v.failed |= failed
+	timedOut := 0
 	var next time.Duration // until the first quarantine ends; 0 if there is none
 	for node := range c.engine.Nodes() {
 		err, bit := c.engine.CachedReport(node).Err, vote.Set(1)<<node
@@ -82,6 +106,9 @@ func (c *Client) checkVotes(reported, failed vote.Set) (change voteChange) {
 		}
 		if v.known.Has(node) {
 			change.notVoting = append(change.notVoting, c.engine.NodeName(node))
+			if quorum.NoAnswerInTime(err) {
+				timedOut++
+			}
 		}
 		var wait *quorum.WaitError
 		if errors.As(err, &wait) {
@@ -92,17 +119,21 @@ func (c *Client) checkVotes(reported, failed vote.Set) (change voteChange) {
 		}
 	}
 
-	tooFew := c.engine.Nodes()-len(change.notVoting) < c.engine.Quorum()
+	missing := c.engine.Quorum() - (c.engine.Nodes() - len(change.notVoting))
 	switch {
-	case v.lostAt.IsZero() && tooFew && v.failed != 0: // a first start on new nodes is no outage
-		change.lost, v.lostAt = true, time.Now()
-	case !v.lostAt.IsZero() && change.voting >= c.engine.Quorum():
-		change.restored, change.outage, v.lostAt = true, time.Since(v.lostAt), time.Time{}
+	case v.logged && change.voting >= c.engine.Quorum():
+		change.restored, change.outage, v.outage = true, time.Since(v.lostAt), outage{}
+	case v.logged:
+	case missing > 0 && v.failed != 0: // a first start on new nodes is no outage
+		change.lost = v.observe(timedOut < missing, reported == 0)
+	default:
+		v.outage = outage{}
 	}
 
 	// In-memory nodes are not polled, because that would keep a test's virtual time running.
 	outstanding := v.quarantined != 0 || !v.lostAt.IsZero()
-	if outstanding && c.engine.HasConnections() && (next == 0 || next > maxVoteCheckDelay) {
+	poll := outstanding && c.engine.HasConnections() || !v.lostAt.IsZero() && !v.logged
+	if poll && (next == 0 || next > maxVoteCheckDelay) {
 		next = maxVoteCheckDelay
 	}
 	v.schedule(weak.Make(c), next)

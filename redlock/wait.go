@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/window"
 )
 
@@ -46,11 +47,13 @@ func (c *Client) waitFor(ctx context.Context, name string, o lockOptions) (*Lock
 	w := waiter{client: c, name: name, calledAt: calledAt, sub: c.engine.Resubscribe(name, calledAt)}
 	won := false
 	defer func() { w.close(won) }()
-	for {
+	var holder *bridge.Holder
+	for askedAt := calledAt; ; askedAt = time.Now() {
 		l, err := c.withSlot(ctx, name, window.Wait{}, func() (*Lock, error) {
 			return c.try(ctx, name, o, &w, calledAt, time.Now().Add(c.tryTimeout(o)))
 		})
 		if won = err == nil; won {
+			l.predecessor = holder
 			return l, nil
 		}
 		var round *RoundError
@@ -62,6 +65,9 @@ func (c *Client) waitFor(ctx context.Context, name string, o lockOptions) (*Lock
 				round = last // prefer the last complete answer to an interrupted attempt
 			}
 			return nil, c.waitError(ctx, name, round)
+		}
+		if errors.Is(round, ErrHeld) {
+			holder = &bridge.Holder{Identity: round.Holder, Expires: askedAt.Add(round.Remaining)}
 		}
 		c.queues.setLast(name, round)
 		if !w.wait(ctx, round) {

@@ -505,3 +505,46 @@ func TestElectorWarnsOfTicksThatMayBeLost(t *testing.T) {
 		}
 	})
 }
+
+func TestNewLeaderLogsTheTakeoverAndNoOldOutage(t *testing.T) {
+	t.Parallel()
+	for _, crash := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			f, log := newFleet(t, 3), new(logBuffer)
+			first := f.client("a", 0)
+			a, _ := NewElector(first, "cron")
+			defer a.Close()
+			time.Sleep(time.Second)
+			second, _ := f.nodes.Client(redlock.Config{Logger: slog.New(slog.NewTextHandler(log, nil))})
+			for _, n := range f.nodes.Nodes() {
+				n.Cut(second)
+			}
+			b, _ := NewElector(second, "cron")
+			defer b.Close()
+			tick := func(n int) {
+				for range n {
+					time.Sleep(time.Second)
+					_ = b.IsLeader(t.Context())
+				}
+			}
+			tick(5)
+			for _, n := range f.nodes.Nodes() {
+				n.Heal(second)
+			}
+			tick(100)
+			before, want := len(log.lines("schedule:")), "stepped down"
+			if crash {
+				want = "gap=10"
+				for _, n := range f.nodes.Nodes() {
+					n.Cut(first)
+				}
+			}
+			_ = a.Close()
+			tick(15)
+			if got := log.lines("schedule:")[before:]; len(got) != 1 ||
+				!strings.Contains(got[0], "previous=a") || !strings.Contains(got[0], want) {
+				t.Errorf("logged %q, want only the takeover, with %q", got, want)
+			}
+		})
+	}
+}

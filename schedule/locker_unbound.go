@@ -5,12 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
@@ -39,13 +43,13 @@ type lastRun struct {
 	began time.Time
 }
 
-// lock tries once to acquire the job's run lock.
+// lock takes the job's run lock, without waiting for a holder.
 func (u *unboundLocker) lock(ctx context.Context, job string) (gocron.Lock, error) {
 	l := u.locker
-	lock, err := claim.TryLock(ctx, l.access, keyspace.RunLock+job, redlock.WithMinHold(u.spacing))
+	calledAt := time.Now()
+	lock, err := u.tryLock(ctx, job, calledAt.Add(min(l.access.TTL/2, maxStallWait)))
 	if err == nil {
-		u.addRun(job, lock)
-		return lock, nil
+		return u.start(ctx, job, lock, time.Since(calledAt))
 	}
 	tickErr := &claim.Error{Kind: ErrTickUndecided, Job: job, At: l.now(), Cause: err}
 	if errors.Is(err, redlock.ErrHeld) {
@@ -63,6 +67,68 @@ func (u *unboundLocker) lock(ctx context.Context, job string) (gocron.Lock, erro
 		}
 	}
 	return nil, tickErr
+}
+
+// tryLock tries the run lock, and repeats that while nodes stall. The last try must end before a
+// node that has lost the record of a start could vote again, which takes at least the TTL.
+func (u *unboundLocker) tryLock(
+	ctx context.Context, job string, lastTry time.Time,
+) (*redlock.Lock, error) {
+	timedOut := func(e *redlock.NodeError) bool { return quorum.NoAnswerInTime(e) }
+	for {
+		lock, err := claim.TryLock(ctx, u.locker.access, keyspace.RunLock+job,
+			redlock.WithMinHold(u.spacing))
+		round, _ := errors.AsType[*redlock.RoundError](err)
+		transient := round != nil && errors.Is(err, redlock.ErrNoQuorum) &&
+			(len(round.Errs) == 0 || slices.ContainsFunc(round.Errs, timedOut))
+		if !transient || !claim.Sleep(ctx, stallRetryDelay) || time.Now().After(lastTry) {
+			return lock, err
+		}
+	}
+}
+
+// start records on the nodes when gocron has asked for this run, and returns the lock for gocron.
+//
+// If the lock took long, another replica may have run the tick and released its lock meanwhile. The
+// run then starts only if the nodes show no such record. Otherwise it does not wait for them.
+func (u *unboundLocker) start(
+	ctx context.Context, job string, lock *redlock.Lock, took time.Duration,
+) (gocron.Lock, error) {
+	l := u.locker
+	at := l.now().Add(-took)
+	if took <= u.spacing/4 {
+		go confirmTick(context.WithoutCancel(ctx), ctx, l.access, lock, at, 0)
+		u.addRun(job, lock)
+		return lock, nil
+	}
+	got := confirmTick(ctx, ctx, l.access, lock, at, u.spacing)
+	if got.Verdict == vote.HoldKept && lock.Remaining() > 0 {
+		u.addRun(job, lock)
+		return lateLock{Lock: lock, until: time.Now().Add(u.spacing)}, nil
+	}
+	_ = lock.Unlock(ctx) // the client repeats a release that fails
+	kind, failure := ErrTickUndecided, bridge.Failure{Votes: got.Tally.Ours, Errs: got.Errs, Err: got.Err}
+	if got.TooNear {
+		kind, failure.Kind = ErrTickTaken, redlock.ErrHeld
+		failure.Detail = "another run started while the nodes did not answer"
+	}
+	return nil, &claim.Error{Kind: kind, Job: job, At: l.now(),
+		Cause: l.access.Error("lock", lock.Name(), failure)}
+}
+
+// A lateLock is the lock of a run that has started late. It keeps the spacing from that start,
+// whereas WithMinHold counts from the request.
+type lateLock struct {
+	*redlock.Lock
+	until time.Time
+}
+
+// Unlock implements gocron.Lock. It first waits until the spacing or ctx has ended.
+func (l lateLock) Unlock(ctx context.Context) error {
+	if left := time.Until(l.until); left > 0 && ctx != nil {
+		claim.Sleep(ctx, left)
+	}
+	return l.Lock.Unlock(ctx)
 }
 
 // addRun records that this replica has started a run of the job.

@@ -299,7 +299,7 @@ var scheduleMutants = []Mutant{
 	{
 		Name:    "the leader does not ask the nodes",
 		Rule:    "IsLeader asks a majority of the nodes at each tick",
-		File:    "schedule/elector.go",
+		File:    "schedule/elector_tick.go",
 		Old:     "case got.Verdict == vote.HoldKept && lock.Remaining() > 0:",
 		New:     "case lock.Remaining() > 0:",
 		Package: "./schedule/internal/ticksim",

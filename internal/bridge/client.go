@@ -56,6 +56,10 @@ type Access struct {
 	// if there is none.
 	Waiting func(name string) error
 
+	// Predecessor returns the holder for which the call that won a *redlock.Lock has last waited,
+	// or nil if it found the lock free.
+	Predecessor func(lock any) *Holder
+
 	// Hold returns the engine's view of a *redlock.Lock.
 	Hold func(lock any) *quorum.Hold
 
@@ -64,6 +68,12 @@ type Access struct {
 
 	// Explain adds the meaning and the remedy to a node's error.
 	Explain func(error) error
+}
+
+// A Holder is another client that had a lock.
+type Holder struct {
+	Identity string
+	Expires  time.Time // when its keys were to expire, at the earliest
 }
 
 // A Failure says why a step did not get a majority. All fields are optional.

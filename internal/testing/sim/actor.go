@@ -26,11 +26,13 @@ func (cl *cluster) newActor(c *client, i int) *actor {
 func (a *actor) run() {
 	time.Sleep(upTo(a.rand, a.NodeTimeout/4))
 	for a.events.Load() < int64(a.Events) {
-		switch a.rand.IntN(8) {
+		switch a.rand.IntN(9) {
 		case 0, 1, 2:
 			a.tryLock()
 		case 3, 4, 5:
 			a.waitForLock()
+		case 6:
+			a.lockUnusedName()
 		default:
 			a.do()
 		}
@@ -89,6 +91,23 @@ func (a *actor) tryLock() {
 	a.recordResult("try "+name, l, err, ttl)
 	if err == nil {
 		a.hold(l)
+	}
+}
+
+// lockUnusedName tries a name that no other call uses, so that there is never a holder.
+func (a *actor) lockUnusedName() {
+	name := fmt.Sprint(a.actorID, "/", a.events.Load())
+	for range 4 {
+		l, err := a.client.TryLock(context.Background(), name)
+		a.event(a.actorID, "try "+name, err)
+		if err == nil {
+			a.unlock(l)
+			return
+		}
+		if errors.Is(err, redlock.ErrHeld) {
+			a.checker.violation("%s: %q has no holder: %v", a.actorID, name, err)
+		}
+		time.Sleep(upTo(a.rand, 4*a.NodeTimeout))
 	}
 }
 

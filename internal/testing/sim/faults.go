@@ -58,7 +58,7 @@ func (inj *faultInjector) machineFault(i int) string {
 	if inj.DataLoss && inj.rand.IntN(2) == 0 {
 		return inj.dataLoss(i)
 	}
-	switch inj.rand.IntN(8) {
+	switch inj.rand.IntN(9) {
 	case 0:
 		inj.counts.DataLosses.Add(1)
 		n.RestartEmpty()
@@ -84,6 +84,10 @@ func (inj *faultInjector) machineFault(i int) string {
 		step := upTo(inj.rand, 2*inj.TTL) - inj.TTL
 		c.clock.offset.Add(int64(step))
 		return fmt.Sprintf("%s's wall clock steps by %v", c.name, step)
+	case 6:
+		d := upTo(inj.rand, 3*inj.NodeTimeout)
+		inj.stall(d)
+		return fmt.Sprintf("all nodes stall for %v", d)
 	default:
 		inj.counts.Freezes.Add(1)
 		n.Pause()
@@ -157,6 +161,15 @@ func (inj *faultInjector) maxDelay() time.Duration {
 		return 2 * inj.TTL
 	}
 	return inj.NodeTimeout
+}
+
+// stall keeps all nodes from executing requests for d, as a fork or a slow command does.
+func (cl *cluster) stall(d time.Duration) {
+	cl.counts.Freezes.Add(1)
+	for _, n := range cl.nodes {
+		n.Pause()
+		time.AfterFunc(d, n.Resume)
+	}
 }
 
 // clearFaults removes all faults.

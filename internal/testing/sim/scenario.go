@@ -51,6 +51,9 @@ func NewScenario(seed uint64) *Scenario {
 	s.Events = 50 + r.IntN(30)
 	s.TTL = pick[time.Duration](r, 60, 200, 300, 1000, 10_000, 10_000) * time.Millisecond
 	s.NodeTimeout = min(250*time.Millisecond, s.TTL/time.Duration(4+r.IntN(4)))
+	if s.Nodes == 1 && seed%2 == 0 {
+		s.NodeTimeout = s.TTL / 4 // the default
+	}
 	s.Latency = pick[time.Duration](r, 0, 1, 1, 2, 10) * s.NodeTimeout / 20
 	s.FaultChanges = pick(r, 0, 5, 10, 20, 30)
 	s.LateMessages = r.IntN(2) == 0

@@ -1,0 +1,170 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+)
+
+const (
+	// resignDelay is how long an Elector that has resigned leaves the lease to the other replicas.
+	resignDelay = time.Second
+	// campaignRetryDelay is the delay after an error while acquiring the lease. Lock itself waits
+	// for nodes that are down, so this covers only other errors.
+	campaignRetryDelay = time.Second
+)
+
+// A term is one period of leadership.
+type term struct {
+	lock   *redlock.Lock
+	ctx    context.Context // ends when the replica begins to step down
+	checks sync.WaitGroup  // calls of IsLeader in progress; the lease is kept until they return
+	resign chan chan error // requests from Resign
+	over   chan struct{}   // closed when the term has ended
+}
+
+// campaign waits for the lease, holds it, and starts over when the term ends. It returns when ctx
+// ends or the client is closed. Only its goroutine writes e.term.
+func (e *Elector) campaign(ctx context.Context) {
+	defer close(e.stopped)
+	for {
+		lock, err := claim.Lock(ctx, e.access, e.lease, redlock.WithTTL(e.ttl))
+		switch {
+		case ctx.Err() != nil || errors.Is(err, redlock.ErrClosed):
+			if err == nil {
+				_ = lock.Unlock(ctx)
+			}
+			return
+		case err != nil:
+			e.access.Logger.Warn("schedule: leader election failed; retrying",
+				"name", e.name, "error", err)
+			if !e.sleep(ctx, campaignRetryDelay) {
+				return
+			}
+			continue
+		}
+		again, delay := e.lead(ctx, lock)
+		if !again || !e.sleep(ctx, delay) {
+			return
+		}
+	}
+}
+
+// lead holds the lease until it is lost or released. It returns whether to campaign again, and
+// after what delay.
+func (e *Elector) lead(ctx context.Context, lock *redlock.Lock) (again bool, delay time.Duration) {
+	leading, stepDown := context.WithCancel(ctx)
+	defer stepDown()
+	t := &term{lock: lock, ctx: leading, resign: make(chan chan error), over: make(chan struct{})}
+	defer close(t.over)
+	e.setTerm(t)
+	e.logTakeover(lock)
+	select {
+	case <-lock.Context().Done():
+		e.setTerm(nil)
+		return !errors.Is(context.Cause(lock.Context()), redlock.ErrClosed), 0
+	case done := <-t.resign:
+		stepDown()
+		e.setTerm(nil)
+		t.checks.Wait()
+		done <- lock.Unlock(ctx)
+		return true, resignDelay
+	case <-ctx.Done():
+		e.setTerm(nil)
+		t.checks.Wait()
+		if err := lock.Unlock(ctx); errors.Is(err, redlock.ErrNoQuorum) {
+			e.access.Logger.Warn("schedule: lease release not confirmed; retrying in the background",
+				"name", e.name, "error", err)
+		}
+		return false, 0
+	}
+}
+
+// logTakeover logs the start of a term. A lease that has expired was last renewed one TTL earlier,
+// and its holder may have been dead ever since.
+func (e *Elector) logTakeover(lock *redlock.Lock) {
+	log, previous := e.access.Logger.With("name", e.name), e.access.Predecessor(lock)
+	if previous == nil {
+		log.Info("schedule: this replica is the leader")
+		return
+	}
+	log = log.With("previous", safetext.Text(previous.Identity))
+	if time.Until(previous.Expires) > e.ttl/100 { // the keys expire at slightly different times
+		log.Info("schedule: took over as leader; the previous leader stepped down")
+		return
+	}
+	since := previous.Expires.Add(-e.ttl)
+	log.Warn("schedule: took over as leader after the lease expired; ticks that were due in the gap"+
+		" may not have run", "since", since.UTC(), "gap", time.Since(since).Round(time.Millisecond))
+}
+
+// setTerm changes the answer of IsLeader, and then queues the call for WithOnChange.
+func (e *Elector) setTerm(t *term) {
+	e.mu.Lock()
+	e.term = t
+	e.mu.Unlock()
+	if e.onChange != nil {
+		e.callbacks.Add(func() { e.onChange(t != nil) })
+	}
+}
+
+// sleep waits for d. It returns false if ctx ends or the client is closed first.
+func (e *Elector) sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(clock.TimerDelay(d))
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+	case <-e.access.Done:
+	}
+	return false
+}
+
+// Resign releases the lease, if this replica holds it. Another replica takes over within
+// milliseconds, and this one campaigns again after a second. Resign blocks until the lease is
+// released, for at most 3 x NodeTimeout, or until ctx ends.
+func (e *Elector) Resign(ctx context.Context) error {
+	if ctx == nil {
+		return fmt.Errorf("schedule: Resign: %w", invalid("the context is nil"))
+	}
+	e.mu.Lock()
+	term := e.term
+	e.mu.Unlock()
+	if term == nil {
+		return nil
+	}
+	done := make(chan error, 1)
+	select {
+	case term.resign <- done:
+	case <-term.over:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Close stops campaigning, and releases the lease if this replica holds it. It blocks until the
+// lease is released, for at most 3 x NodeTimeout. The client stays open. Close is idempotent.
+func (e *Elector) Close() error {
+	e.mu.Lock()
+	e.closed = true
+	e.mu.Unlock()
+	e.cancel()
+	<-e.stopped
+	e.tickLog.Flush()
+	return nil
+}

@@ -1,0 +1,126 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
+)
+
+// IsLeader returns nil if this replica is the leader, as confirmed by a majority of the nodes
+// during the call. Call it at every tick and nowhere else. Every nil result counts as a tick, and
+// keeps any other leader from running one for WithGuard. To watch the election, use Leader or
+// WithOnChange.
+//
+// On a standby, IsLeader returns at once. The leader asks the nodes first. If they do not answer in
+// time, it asks again while its lease is valid, for about 10 s at most, or until ctx ends.
+//
+// The error matches one of the following:
+//
+//   - redlock.ErrHeld: another replica is the leader, or was so recently that it may have run this
+//     tick. The RoundError names that replica and the remaining time.
+//   - redlock.ErrNoQuorum: the nodes could not decide.
+//   - redlock.ErrClosed: the Elector or its client is closed.
+//
+// gocron discards these errors. IsLeader therefore logs an error to the client's Logger if it may
+// mean that no replica runs the tick.
+//
+// This method implements gocron.Elector.
+func (e *Elector) IsLeader(ctx context.Context) error { return e.mayRun(ctx, e.name) }
+
+// errWithinGuard means that a tick is within WithGuard of the previous leader's last tick.
+var errWithinGuard = errors.New("the previous leader may have run this tick")
+
+// mayRun implements IsLeader, and logs failures under the given job name.
+func (e *Elector) mayRun(ctx context.Context, job string) error {
+	err := e.confirm(ctx)
+	switch {
+	case err == nil:
+		e.tickLog.Decided(time.Now())
+	case errors.Is(err, errWithinGuard):
+		e.tickLog.Failed(job, time.Now(), err)
+	case errors.Is(err, redlock.ErrNoQuorum) && !ticklog.NamesNodes(err):
+		// The campaign has only just started, and another replica may be the leader.
+	case errors.Is(err, redlock.ErrHeld): // another leader ends a series of failures too
+		e.tickLog.Decided(time.Now())
+		fallthrough
+	default:
+		e.tickLog.NotRun(job, time.Now(), err)
+	}
+	return err
+}
+
+// confirm returns nil if this replica holds the lease and a majority of the nodes confirms that.
+func (e *Elector) confirm(ctx context.Context) error {
+	if ctx == nil {
+		return fmt.Errorf("schedule: IsLeader: %w", invalid("the context is nil"))
+	}
+	term, err := e.beginCheck()
+	if err != nil {
+		return err
+	}
+	defer term.checks.Done()
+	lock := term.lock
+	got := confirmTick(ctx, term.ctx, e.access, lock, e.access.Clock.Now().Time(), e.guard)
+	switch {
+	case errors.Is(got.Err, quorum.ErrStopped):
+		got.Err = nil
+		return e.newError(redlock.ErrClosed, got)
+	case got.Verdict == vote.HoldKept && lock.Remaining() > 0:
+		return nil
+	case got.TooNear:
+		return fmt.Errorf("%w (%w)", e.newError(redlock.ErrHeld, got), errWithinGuard)
+	case got.Tally.Rival >= e.access.Engine.Quorum():
+		return e.newError(redlock.ErrHeld, got)
+	}
+	return e.newError(redlock.ErrNoQuorum, got)
+}
+
+// beginCheck returns the current term, or an error if this replica already knows that it is not the
+// leader. The lease is not released until the caller calls term.checks.Done.
+func (e *Elector) beginCheck() (*term, error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	switch {
+	case e.closed:
+		return nil, e.newError(redlock.ErrClosed, quorum.Confirmation{})
+	case e.term != nil && e.term.lock.Remaining() > 0:
+		e.term.checks.Add(1)
+		return e.term, nil
+	}
+	var last *redlock.RoundError
+	switch known := errors.As(e.access.Waiting(e.lease), &last); {
+	case known && errors.Is(last, redlock.ErrHeld):
+		return nil, fmt.Errorf("schedule: %q has another leader: %w", e.name, last)
+	case known && errors.Is(last, redlock.ErrNoQuorum):
+		return nil, fmt.Errorf("schedule: %q: %w", e.name, last)
+	}
+	return nil, e.newError(redlock.ErrNoQuorum, quorum.Confirmation{})
+}
+
+// AsLocker returns the Elector as a locker for gocron.WithDistributedLocker. It decides as IsLeader
+// does, and the log then names the job of a tick that did not run.
+func (e *Elector) AsLocker() gocron.Locker { return leaderLocker{e} }
+
+// A leaderLocker is a gocron.Locker that lets only the leader run jobs.
+type leaderLocker struct{ elector *Elector }
+
+// Lock succeeds if IsLeader would.
+func (l leaderLocker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
+	if err := l.elector.mayRun(ctx, job); err != nil {
+		return nil, err
+	}
+	return noopLock{}, nil
+}
+
+// A noopLock is the gocron.Lock of a leaderLocker, which has nothing to release.
+type noopLock struct{}
+
+func (noopLock) Unlock(context.Context) error { return nil }

@@ -1,0 +1,40 @@
+package schedule
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+)
+
+// gocron asks its hooks only once for each tick, so an Elector and an unbound Locker ask stalled
+// nodes again. They do not wait for nodes that refuse connections, or that may not vote.
+const (
+	stallRetryDelay = 50 * time.Millisecond
+	// maxStallWait keeps the ticks of a long outage from piling up under a long TTL.
+	maxStallWait = 10 * time.Second
+)
+
+// confirmTick records on the nodes that the holder of lock runs the tick of the given time. The
+// nodes refuse if an earlier holder has recorded a time that is not at least guard before it. While
+// nodes time out, confirmTick asks again until the lock or retrying ends. That is safe however late
+// the answer comes, because each request carries the same time.
+func confirmTick(
+	ctx, retrying context.Context, access bridge.Access, lock *redlock.Lock, at time.Time,
+	guard time.Duration,
+) quorum.Confirmation {
+	timedOut := func(e quorum.NodeErr) bool { return quorum.NoAnswerInTime(e.Err) }
+	for began := time.Now(); ; {
+		got := access.Engine.ConfirmLease(ctx, access.Hold(lock), at.UnixMilli(), guard)
+		if got.Verdict != vote.HoldUnknown || got.TooNear || !slices.ContainsFunc(got.Errs, timedOut) ||
+			time.Since(began) >= maxStallWait || !claim.Sleep(retrying, stallRetryDelay) ||
+			lock.Remaining() <= 0 {
+			return got
+		}
+	}
+}

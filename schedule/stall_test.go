@@ -1,0 +1,114 @@
+package schedule
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// Three replicas get to a tick 100 ms apart. All nodes stall from before the tick, or from a moment
+// at which only some replicas have asked.
+func TestHooksRunATickOnceThroughAStall(t *testing.T) {
+	t.Parallel()
+	for kind, newHook := range map[string]func(*redlock.Client) gocron.Locker{
+		"Elector": func(c *redlock.Client) gocron.Locker {
+			e, _ := NewElector(c, "cron")
+			return e.AsLocker()
+		},
+		"unbound Locker": func(c *redlock.Client) gocron.Locker {
+			l, _ := NewLocker(c)
+			return l
+		},
+	} {
+		for _, count := range []int{1, 3} {
+			t.Run(fmt.Sprint(kind, "/", count), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					var nodes []*fakenode.Node
+					for i := range count {
+						nodes = append(nodes, fakenode.New(fmt.Sprintf("node%d:6379", i)))
+					}
+					var hooks []gocron.Locker
+					for range 3 {
+						c := clientOn(t, nodes...)
+						defer c.Close()
+						c.Nodes(t.Context())
+						hooks = append(hooks, newHook(c))
+					}
+					const ms = time.Millisecond
+					for _, lasts := range []time.Duration{400 * ms, 1100 * ms, 2000 * ms, 3500 * ms} {
+						for _, from := range []time.Duration{50 * ms, 150 * ms, 250 * ms} {
+							time.Sleep(15 * time.Second)
+							for _, n := range nodes {
+								time.AfterFunc(from, n.Pause)
+								time.AfterFunc(from+lasts, n.Resume)
+							}
+							if runs := askInTurn(t.Context(), hooks, 100*ms); runs != 1 {
+								t.Errorf("stall of %v from %v: got %d runs, want 1", lasts, from, runs)
+							}
+						}
+					}
+				})
+			})
+		}
+	}
+}
+
+// askInTurn asks the next hook after each interval, and returns how many have let the job run.
+func askInTurn(ctx context.Context, hooks []gocron.Locker, interval time.Duration) int32 {
+	var runs atomic.Int32
+	var asking sync.WaitGroup
+	for _, hook := range hooks {
+		time.Sleep(interval)
+		asking.Go(func() {
+			if lock, err := hook.Lock(ctx, "report"); err == nil {
+				runs.Add(1)
+				_ = lock.Unlock(ctx)
+			}
+		})
+	}
+	asking.Wait()
+	return runs.Load()
+}
+
+func TestUnboundLockerKeepsTheSpacingAfterALateStart(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 1)
+		c := f.client("a", 0)
+		c.Nodes(t.Context())
+		l, _ := NewLocker(c)
+		f.nodes.Node(0).Delay(1600 * time.Millisecond) // half of it delays the request
+		time.AfterFunc(1100*time.Millisecond, func() { f.nodes.Node(0).Delay(time.Millisecond) })
+		if runs := askInTurn(t.Context(), []gocron.Locker{l, l}, time.Second); runs != 1 {
+			t.Errorf("got %d runs, want none 200 ms after the start of the first", runs)
+		}
+	})
+}
+
+func TestResignDoesNotWaitForAStall(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		e := f.elector("a", 0)
+		time.Sleep(time.Second)
+		for _, n := range f.nodes.Nodes() {
+			n.Cut()
+		}
+		go e.IsLeader(t.Context())
+		time.Sleep(time.Second)
+		began := time.Now()
+		_ = e.Resign(t.Context())
+		if took := time.Since(began); took > 3*redlock.DefaultNodeTimeout {
+			t.Errorf("Resign took %v, want at most 3 x NodeTimeout", took)
+		}
+	})
+}
