@@ -237,6 +237,10 @@ type (
 	NodeReport = member.NodeReport
 )
 
+// A NodeErr is the reason why a node did not vote or answer. Its fields are Node, the node's index,
+// and Err.
+type NodeErr = member.NodeErr
+
 // A WaitError says that a node does not vote yet, because it is in quarantine. Its fields are:
 //
 //   - Left: the time until the node votes, by its clock, from the time of its reply

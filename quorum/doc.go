@@ -10,7 +10,7 @@
 // a [Hold], which tracks the nodes that may have the lock's key until it is released. The caller
 // tracks how long the lock is valid.
 //
-//	Engine, Hold        acquire, extend, release, commit, read
+//	Engine, Hold        acquire, extend, release, commit
 //	  |    |    |
 //	  |    |    vote    decides what the answers amount to; no I/O
 //	  |    command      builds the keys and arguments of each script
@@ -18,6 +18,6 @@
 //	    |
 //	  Node              go-redis, or an in-memory fake
 //
-// The commands about ticks are here too, because a claim is an acquire and must stay in order with
-// the other commands about its key. Package internal/ledger interprets the records that they read.
+// The claim and the commit of a tick are here too, because they are votes. The other records of
+// jobs belong to a [JobStore].
 package quorum

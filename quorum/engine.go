@@ -10,6 +10,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
+	"github.com/quorumlock/quorumlock/quorum/internal/jobstore"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -24,7 +25,7 @@ type Engine struct {
 
 	proposals     proposer
 	subscriptions subscriptions
-	reader        reader
+	jobs          *JobStore
 	counters      Counters
 	abandoned     abandonedTokens
 
@@ -33,7 +34,7 @@ type Engine struct {
 }
 
 // ErrStopped is the error of attempts that were in progress when the engine was stopped.
-var ErrStopped = errors.New("quorum: engine stopped")
+var ErrStopped = member.ErrStopped
 
 var errUnusable = errors.New("quorum: the engine has no clock or no nodes; use redlock.New")
 
@@ -56,8 +57,7 @@ func New(nodes []redisnode.Node, settings Settings) *Engine {
 		stopped:  make(chan struct{})}
 	e.group = member.NewGroup(nodes, settings, e.commands, e.stopped)
 	e.subscriptions.engine = e
-	e.reader = reader{group: e.group, commands: e.commands, nodes: len(nodes),
-		timeout: settings.NodeTimeout, stopped: e.stopped}
+	e.jobs = jobstore.New(e.group, nodes, settings, e.commands, e.stopped)
 	return e
 }
 

@@ -61,12 +61,6 @@ func (out Outcome) FreeSoon() {
 	}
 }
 
-// A NodeErr is the reason why a node did not vote or answer.
-type NodeErr struct {
-	Node int
-	Err  error
-}
-
 // outcome summarizes the votes. a.hold.mu must be held.
 func (a *attempt) outcome(verdict vote.Verdict, err error) Outcome {
 	out := Outcome{Verdict: verdict, Err: err, Started: a.started, Token: a.hold.token}

@@ -57,7 +57,7 @@ func TestResultWriteAloneIsSentSoon(t *testing.T) {
 		}
 		time.Sleep(2 * time.Millisecond)
 		for i := range f.nodes {
-			if got := f.count(i, "note"); got != 200 {
+			if got := f.count(i, "result"); got != 200 {
 				t.Errorf("node %d has %d of 200 results after 2 ms", i, got)
 			}
 		}
@@ -90,13 +90,13 @@ func TestResultWritesAreRetriedForAMinute(t *testing.T) {
 				t.Errorf("the result of %s is stored: %v, want %v", job, got, want)
 			}
 		}
-		before := node.Count("note")
+		before := node.Count("result")
 		node.SetHash("ql:h:ql:job:job", map[string]string{"e1": "9 1 ok 1 1 x\n"}, time.Hour)
 		n := resultOf("job")
 		n.Tick, n.Result.Fencing = 1, 8 // will be refused, which counts as an answer
 		f.WriteResult(n)
 		time.Sleep(5 * time.Second)
-		if got := node.Count("note") - before; got != 1 {
+		if got := node.Count("result") - before; got != 1 {
 			t.Errorf("a refused result write was sent %d times", got)
 		}
 	})

@@ -178,8 +178,8 @@ func TestRerunOnMinorityCausesNoFirstRun(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withRequests(t, func(f *requestFixture) {
 				a := f.replica("a", fails, opts...)
-				f.nodes[1].Refuse("ERR refused by the test", "note")
-				f.nodes[2].Refuse("ERR refused by the test", "note", "commit")
+				f.nodes[1].Refuse("ERR refused by the test", "result")
+				f.nodes[2].Refuse("ERR refused by the test", "result", "commit")
 				f.sleepUntilTick(2 * time.Minute) // until the replica no longer resends the result
 				f.rerunOnOneNode(a, 0)
 				f.replica("b", succeeds, opts...)

@@ -192,7 +192,7 @@ var quorumMutants = []Mutant{
 	{
 		Name:    "reads: only the first page",
 		Rule:    "the list of jobs is read to its end",
-		File:    "quorum/read.go",
+		File:    "quorum/internal/jobstore/joblist.go",
 		Old:     "take(page); !more {",
 		New:     "take(page); !more || true {",
 		Package: "./quorum",
@@ -201,7 +201,7 @@ var quorumMutants = []Mutant{
 	{
 		Name:    "reads: the list has no bound",
 		Rule:    "a node cannot make a reader store an endless list of names",
-		File:    "quorum/read.go",
+		File:    "quorum/internal/jobstore/joblist.go",
 		Old:     "limit -= len(j.Name) + jobOverhead",
 		New:     "_ = j",
 		Package: "./quorum",

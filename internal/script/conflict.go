@@ -11,7 +11,7 @@ type Announcer struct {
 	Age     time.Duration // for how long it has had the job with this schedule
 }
 
-// String encodes the announcer for note.lua.
+// String encodes the announcer for announce.lua.
 func (a Announcer) String() string { return fmt.Sprintf("%d %s", a.Age.Milliseconds(), a.Replica) }
 
 // A ScheduleConflict says that live replicas have different schedules for a job; see conflict.lua.

@@ -1,5 +1,5 @@
 -- conflict: notices that live replicas have different schedules for a job. Such replicas keep
--- replacing each other's stored schedule. This fragment is prepended to note.lua.
+-- replacing each other's stored schedule. This fragment is prepended to announce.lua.
 --
 -- It uses two fields of the job's hash, which earlier versions ignore. Times are in ms.
 --   writer    who replaced the schedule last: when; for how long that replica had had the job; the

@@ -6,7 +6,7 @@
 --     hide how its runs end.
 --
 -- Hash fields are unordered, so pruning must sort them. It runs only when there are many fields.
--- This fragment is prepended to commit.lua and note.lua.
+-- This fragment is prepended to commit.lua and result.lua.
 local call = redis.call
 
 local function drop(hash, schedule, grace)

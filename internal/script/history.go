@@ -29,7 +29,7 @@ const (
 	OutcomeLost = "lost" // no result was stored, and a replica reported that; see commit.lua
 )
 
-// String encodes the result for note.lua.
+// String encodes the result for result.lua.
 func (c RunResult) String() string {
 	return fmt.Sprintf("%d %d %s %d %d %s\n%s", c.Fencing, c.Attempt, c.Outcome, c.Began.UnixMilli(),
 		c.Took.Milliseconds(), c.Owner, c.Err)
@@ -73,7 +73,7 @@ type StoredSchedule struct {
 	Zones       string        // see ticktime.EncodeZones; earlier versions store none
 }
 
-// String encodes the schedule for note.lua.
+// String encodes the schedule for plan.lua.
 func (p StoredSchedule) String() string {
 	text := fmt.Sprintf("%d %d %s", p.Keep, p.Grace.Milliseconds(), p.Description)
 	if p.Zones != "" {

@@ -1,6 +1,6 @@
 -- jobs: returns one page of this node's list of jobs. It writes nothing.
 --
--- KEYS  1 the list of jobs (sorted set; see note.lua)
+-- KEYS  1 the list of jobs (sorted set; see plan.lua)
 -- ARGV  1, 2 the cursor: score and name of the previous page's last job; '' for the first page
 --       3 the maximum number of jobs, 1000 by default. A page also ends after 256 KiB of names.
 --

@@ -1,10 +1,17 @@
--- This fragment is prepended to drop.lua and ticks.lua.
+-- This fragment is prepended to the scripts that interpret tick records and run results.
 --
 -- isOpen reports whether a tick is committed with the promise of a result, and has no result yet.
 local function isOpen(hash, t)
   local stored = redis.call('HMGET', hash, 't' .. t, 'e' .. t)
   if stored[2] then return string.find(stored[2], '^%d+ %d+ try ') end
   return string.find(stored[1], '^%d+ once ') or string.find(stored[1], '^%d+ try ')
+end
+
+-- supersedes reports whether a stored tick record or run result belongs to a later claim than ours.
+-- A result that closed the tick as lost does not count, because the run has finished after all.
+local function supersedes(stored, ours)
+  return stored and not string.find(stored, '^%d+ %d+ lost ')
+    and tonumber(string.match(stored, '^%d+')) > tonumber(string.match(ours, '^%d+'))
 end
 
 -- lastResults returns the set of ticks that show whether a job is healthy: its newest success, and

@@ -14,7 +14,7 @@ type Retry struct {
 	Err     string    // of the last failed call
 }
 
-// String encodes the retry for note.lua.
+// String encodes the retry for retry.lua.
 func (r Retry) String() string {
 	return fmt.Sprintf("%d %d %d\n%s", r.Fencing, r.Failed, r.Next.UnixMilli(), r.Err)
 }

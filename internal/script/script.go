@@ -76,12 +76,6 @@ var dropText string
 //go:embed commit.lua
 var commitText string
 
-//go:embed conflict.lua
-var conflictText string
-
-//go:embed note.lua
-var noteText string
-
 //go:embed ticks.lua
 var ticksText string
 
@@ -109,8 +103,6 @@ var (
 		shape{keys: 4, args: 12, ownKeys: 2, ownArgs: 2}))
 	Commit = needsKey(newScriptWithMany("commit", openText+dropText+commitText,
 		shape{keys: 2, args: 8, ownKeys: 2, ownArgs: 2}))
-	Note = newScriptWithMany("note", openText+dropText+conflictText+noteText,
-		shape{keys: 2, args: 6, ownKeys: 1, ownArgs: 5})
 	Ticks   = timed(newScript("ticks", openText+ticksText, 5))
 	Jobs    = timed(newScript("jobs", jobsText, 1))
 	Confirm = needsKey(timed(newScript("confirm", confirmText, 2)))

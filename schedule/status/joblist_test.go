@@ -12,7 +12,7 @@ import (
 // calls counts the commands that the first node has received, except announcements and the roster.
 func (f *fixture) calls() (sum int) {
 	for script, n := range f.nodes[0].Counts() {
-		if script != "note" && script != "roster" {
+		if script != "announce" && script != "roster" {
 			sum += n
 		}
 	}

@@ -51,7 +51,7 @@ func (s *State) hasRun(k token) bool {
 	return s.acted.Has(int(k)) && s.claims[k].intent != toReportMissed
 }
 
-// acceptsResult mirrors note.lua: a run result replaces anything but a later record, retry or run.
+// acceptsResult mirrors result.lua: a run result replaces anything but a later record, retry or run.
 func (s *State) acceptsResult(n *node, k token) bool {
 	isLost := s.claims[n.result].intent == toReportLost
 	return n.record <= k && (n.result <= k || isLost) && !(n.ended && n.result == k)

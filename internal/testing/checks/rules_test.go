@@ -36,7 +36,8 @@ var layers = []string{
 	"schedule/internal/roster",
 	"schedule/internal/control", "schedule/internal/spec", "schedule/internal/gocronx",
 	"schedule/internal/slots",
-	"redlock", "quorum", "quorum/internal/member", "quorum/internal/command",
+	"redlock", "quorum", "quorum/internal/jobstore",
+	"quorum/internal/member", "quorum/internal/command",
 	"internal/ledger", "quorum/vote", "internal/redisnode", "internal/script",
 }
 

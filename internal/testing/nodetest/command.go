@@ -128,25 +128,24 @@ func Commit(
 		grace.Milliseconds(), counterTTL.Milliseconds(), tick/2, 0)
 }
 
-// Note returns the command for note.lua, which stores a run result. The job has the name of the
-// lock. With a tick of zero, the command only announces the job.
+// Note returns the command for result.lua, or with a tick of zero for announce.lua. The job has the
+// name of the lock.
 func Note(
 	keys Keys, tick int64, c script.RunResult, p script.StoredSchedule, counterTTL time.Duration,
 ) *redisnode.Command {
-	words := []any{keys.Hash, keys.Jobs, "", "", p.String(), keys.Lock, 0,
-		counterTTL.Milliseconds()}
-	if tick != 0 {
-		words[2], words[3] = tick, c.String()
+	ttl := counterTTL.Milliseconds()
+	if tick == 0 {
+		return Command(script.Announce, keys.Hash, keys.Jobs, "", "", p.String(), keys.Lock, 0, ttl)
 	}
-	return Command(script.Note, words...)
+	return Command(script.Result, keys.Hash, keys.Jobs, tick, c.String(), p.String(), keys.Lock, ttl)
 }
 
-// Refresh returns the command for note.lua that announces a job only if the stored schedule
+// Refresh returns the command for announce.lua that announces a job only if the stored schedule
 // differs. started is the replica's start time, in ms.
 func Refresh(
 	keys Keys, p script.StoredSchedule, started int64, counterTTL time.Duration,
 ) *redisnode.Command {
-	return Command(script.Note, keys.Hash, keys.Jobs, "?", "", p.String(), keys.Lock, started,
+	return Command(script.Announce, keys.Hash, keys.Jobs, "?", "", p.String(), keys.Lock, started,
 		counterTTL.Milliseconds())
 }
 

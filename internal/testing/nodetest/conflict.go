@@ -64,8 +64,7 @@ var conflictCases = func() []testCase {
 		}},
 		{"waiting ticks are stored only in an existing hash, and removed", func(f *fixture) {
 			store := func(ticks string, want ...int64) {
-				f.parsed(Command(script.Note, f.keys.Hash, f.keys.Jobs, "!", ticks, "", f.keys.Lock, 0,
-					week.Milliseconds()), script.ParseCommit, script.Done)
+				f.parsed(Command(script.Waiting, f.keys.Hash, ticks), script.ParseCommit, script.Done)
 				if got := f.ticks(5); !slices.Equal(got.Waiting, want) || len(got.Ticks) > 0 {
 					f.Errorf("after %q: got %+v, want the waiting ticks %v", ticks, got, want)
 				}
@@ -88,8 +87,8 @@ var conflictCases = func() []testCase {
 			store := func(fencing uint64, stored bool) {
 				f.Helper()
 				retry := script.Retry{Fencing: fencing, Failed: 2, Next: time.UnixMilli(5).UTC(), Err: "a\nb"}
-				f.parsed(Command(script.Note, f.keys.Hash, f.keys.Jobs, "r1000", retry.String(), "",
-					f.keys.Lock, 0, week.Milliseconds()), script.ParseCommit, script.Done)
+				f.parsed(Command(script.StoreRetry, f.keys.Hash, 1000, retry.String()),
+					script.ParseCommit, script.Done)
 				if _, has := f.Data.HGet(f.keys.Hash, "r1000"); has != stored {
 					f.Fatalf("token %d: got stored = %v, want %v", fencing, has, stored)
 				}
@@ -155,7 +154,7 @@ func (r replacement) check(f *fixture) {
 
 // refreshAs is like Refresh, with an announcer.
 func refreshAs(keys Keys, a script.Announcer) *redisnode.Command {
-	return Command(script.Note, keys.Hash, keys.Jobs, "?", a.String(), storedSchedule(8).String(),
+	return Command(script.Announce, keys.Hash, keys.Jobs, "?", a.String(), storedSchedule(8).String(),
 		keys.Lock, 0, week.Milliseconds())
 }
 

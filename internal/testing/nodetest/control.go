@@ -169,8 +169,8 @@ var controlCases = []testCase{
 		}
 	}},
 	{"an announcement without a name stores the schedule, and lists nothing", func(f *fixture) {
-		f.text(Command(script.Note, f.keys.Hash, f.keys.Jobs, "", "", storedSchedule(8).String(), "", 0,
-			week.Milliseconds()))
+		f.text(Command(script.Announce, f.keys.Hash, f.keys.Jobs, "", "", storedSchedule(8).String(),
+			"", 0, week.Milliseconds()))
 		if got := f.ticks(8).Schedule; got != storedSchedule(8) || len(f.listed()) > 0 {
 			f.Errorf("got the schedule %+v and the jobs %q", got, f.listed())
 		}

@@ -21,7 +21,7 @@ func failedRun(owner string, fencing uint64) script.RunResult {
 		Err: "disk\nfull \x00"}
 }
 
-// historyCases test the scripts that keep job histories: note.lua, ticks.lua and jobs.lua.
+// historyCases test the scripts that write and read job histories.
 var historyCases = []testCase{
 	{"a run result is stored", func(f *fixture) {
 		f.setRecord(1000, digits(longToken)+" once ql1:me/1")

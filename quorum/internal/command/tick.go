@@ -78,18 +78,6 @@ func (b *Builder) Confirm(name, token string, now int64, guard time.Duration) *r
 		key, b.Keys.Counter(name), token, now, ceilMillis(guard), b.leaderTickTTL)
 }
 
-// WriteResult returns the command that stores a job's schedule and the result of a run. The
-// arguments are those of script.Note. The command stays in order only with other result writes of
-// the job, so it never waits for a command about a lock.
-func (b *Builder) WriteResult(
-	job string, tick any, result, schedule, listAs string, started int64,
-) *redisnode.Command {
-	key := b.Keys.Job(job)
-	return &redisnode.Command{Script: script.Note, Key: key,
-		Common: &redisnode.Common{Keys: []any{b.Keys.Jobs()}, Args: []any{ceilMillis(jobTTL)}},
-		Own:    []any{key, tick, result, schedule, listAs, started}}
-}
-
 // ReadTicks returns the command that reads the newest ticks of a job. For further, see ticks.lua.
 // A node runs the command after the client's earlier commands about the key named by after.
 func (b *Builder) ReadTicks(after, job string, newest int, further string) *redisnode.Command {

@@ -193,7 +193,7 @@ func (r pendingRelease) isConfirmedBy(reply string) bool {
 	switch r.command.Script {
 	case script.Swap:
 		parse = script.ParseExtend
-	case script.Note:
+	case script.Result, script.Announce:
 		parse = script.ParseCommit
 	}
 	_, err := parse(reply)

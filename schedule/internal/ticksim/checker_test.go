@@ -149,7 +149,7 @@ func (c *checker) onExecuted(i int, e fakenode.Executed) {
 		c.onAcquire(e)
 	case e.Script == "claim":
 		c.onClaim(e)
-	case e.Script == "note":
+	case e.Script == "result":
 		c.onResultWrite(i, e)
 	case e.Script == "commit" && e.Reply == "+":
 		c.onCommit(i, e)

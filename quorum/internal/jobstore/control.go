@@ -1,4 +1,4 @@
-package quorum
+package jobstore
 
 import (
 	"context"
@@ -9,11 +9,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum/internal/command"
 )
-
-// ControlRetention is how long a node keeps the control records after the last poll or write.
-const ControlRetention = command.ControlTTL
 
 // ErrControlsFull says that a node refused a pause or a request, because it has too many of them.
 var ErrControlsFull = errors.New("too many control records: resume jobs that are paused")
@@ -23,44 +19,44 @@ const maxControlsPerWrite = 128
 
 // PollControls reads each node's clock and the stamp of its control records, and renews their TTL.
 // It sends one short message to each node. It blocks and fails as ReadTicks does.
-func (e *Engine) PollControls(ctx context.Context) (ledger.Controls, []NodeErr, error) {
-	return e.reader.controls(ctx, e.commands.PollControls(), false)
+func (s *Store) PollControls(ctx context.Context) (ledger.Controls, []NodeErr, error) {
+	return s.controls(ctx, s.commands.PollControls(), false)
 }
 
 // ReadControls reads the control records with the given keys from every node, or all records if
 // there are no keys. It blocks and fails as ReadTicks does.
-func (e *Engine) ReadControls(
+func (s *Store) ReadControls(
 	ctx context.Context, keys ...script.ControlKey,
 ) (ledger.Controls, []NodeErr, error) {
-	return e.reader.controls(ctx, e.commands.GetControls(keys), len(keys) == 0)
+	return s.controls(ctx, s.commands.GetControls(keys), len(keys) == 0)
 }
 
 // WriteControls writes control records to every node. A node keeps its stored value if that is
 // newer, so a write can be repeated. WriteControls blocks and fails as ReadTicks does; the records
 // are stored on a majority if errs leaves one. After a failure they may still be on some nodes,
 // unless err is ErrControlsFull, which means that all nodes refused a record.
-func (e *Engine) WriteControls(
+func (s *Store) WriteControls(
 	ctx context.Context, records ...script.Control,
 ) (errs []NodeErr, err error) {
-	return e.writeControls(ctx, records, e.commands.PutControls)
+	return s.writeControls(ctx, records, s.commands.PutControls)
 }
 
 // RepairControls is like WriteControls, for records that some nodes lack. The limit on pauses and
 // requests does not apply, because a node has already accepted them.
-func (e *Engine) RepairControls(ctx context.Context, records []script.Control) {
-	_, _ = e.writeControls(ctx, records, e.commands.CopyControls)
+func (s *Store) RepairControls(ctx context.Context, records []script.Control) {
+	_, _ = s.writeControls(ctx, records, s.commands.CopyControls)
 }
 
-func (e *Engine) writeControls(
+func (s *Store) writeControls(
 	ctx context.Context, records []script.Control, build func([]script.Control) *redisnode.Command,
 ) (errs []NodeErr, err error) {
 	var writes []*redisnode.Command
 	for some := range slices.Chunk(records, maxControlsPerWrite) {
 		writes = append(writes, build(some))
 	}
-	errs, err = e.reader.all(ctx, func(ctx context.Context, node int) (full error) {
+	errs, err = s.all(ctx, func(ctx context.Context, node int) (full error) {
 		for _, write := range writes {
-			reply, err := e.reader.control(ctx, node, write, false)
+			reply, err := s.control(ctx, node, write, false)
 			if err != nil {
 				return err
 			}
@@ -71,7 +67,7 @@ func (e *Engine) writeControls(
 		return full
 	})
 	mayHaveWritten := func(e NodeErr) bool { return !errors.Is(e.Err, ErrControlsFull) }
-	if len(errs) == e.Nodes() && !slices.ContainsFunc(errs, mayHaveWritten) {
+	if len(errs) == len(s.nodes) && !slices.ContainsFunc(errs, mayHaveWritten) {
 		err = ErrControlsFull
 	}
 	return errs, err
@@ -83,24 +79,24 @@ func (e *Engine) writeControls(
 //
 // wake must not block. It may be called concurrently, and shortly after stop has returned.
 // WatchControls and stop do not block.
-func (e *Engine) WatchControls(wake func()) (stop func()) { return e.group.WatchControls(wake) }
+func (s *Store) WatchControls(wake func()) (stop func()) { return s.group.WatchControls(wake) }
 
 // ReadAnswer reads the tick of a request from every node, and applies [ledger.DecideAnswer]. It
 // blocks as ReadJob does. If too few nodes answer, the verdict is pending.
-func (e *Engine) ReadAnswer(ctx context.Context, req script.Control) ledger.Answer {
-	jobs, _, _ := e.reader.ticks(ctx, afterClaims, req.Job, 0, strconv.FormatInt(req.At, 10))
+func (s *Store) ReadAnswer(ctx context.Context, req script.Control) ledger.Answer {
+	jobs, _, _ := s.ticks(ctx, afterClaims, req.Job, 0, strconv.FormatInt(req.At, 10))
 	// The claim and the run lock take at most two NodeTimeouts each, and the commit takes one.
-	commitTime := 5 * e.settings.NodeTimeout
-	return ledger.DecideAnswerWhileJoining(req, jobs, e.Joining(), commitTime)
+	commitTime := 5 * s.group.Timeout()
+	return ledger.DecideAnswerWhileJoining(req, jobs, s.joining, commitTime)
 }
 
 // controls sends a command of control.lua to every node. heavy says that the reply can be large.
-func (r *reader) controls(
+func (s *Store) controls(
 	ctx context.Context, c *redisnode.Command, heavy bool,
 ) (all ledger.Controls, errs []NodeErr, err error) {
-	all = make(ledger.Controls, r.nodes)
-	errs, err = r.all(ctx, func(ctx context.Context, node int) error {
-		reply, err := r.control(ctx, node, c, heavy)
+	all = make(ledger.Controls, len(s.nodes))
+	errs, err = s.all(ctx, func(ctx context.Context, node int) error {
+		reply, err := s.control(ctx, node, c, heavy)
 		if err == nil {
 			all[node] = &reply
 		}
@@ -111,11 +107,11 @@ func (r *reader) controls(
 
 // control sends a command of control.lua to one node. Writes use the read queue too: they need no
 // order and no vote, and a repair of many records must not delay ticks.
-func (r *reader) control(
+func (s *Store) control(
 	ctx context.Context, node int, c *redisnode.Command, heavy bool,
 ) (script.Controls, error) {
 	const urgent = true
-	reply, err := r.group.Read(ctx, node, c, heavy, urgent)
+	reply, err := s.group.Read(ctx, node, c, heavy, urgent)
 	if err != nil {
 		return script.Controls{}, err
 	}

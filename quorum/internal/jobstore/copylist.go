@@ -1,4 +1,4 @@
-package quorum
+package jobstore
 
 import (
 	"context"
@@ -20,16 +20,16 @@ type listing struct {
 // of its last announcement, so it expires as it would have. CopyJobList returns the given nodes
 // that now have every job that a majority of the nodes knows. It blocks as JobNames does, and then
 // for the writes.
-func (e *Engine) CopyJobList(ctx context.Context, to vote.Set) (complete vote.Set) {
-	jobs, errs, err := e.readListings(ctx)
-	if err != nil || e.Nodes()-len(errs) < e.Quorum() {
+func (s *Store) CopyJobList(ctx context.Context, to vote.Set) (complete vote.Set) {
+	jobs, errs, err := s.readListings(ctx)
+	if err != nil || len(s.nodes)-len(errs) < s.majority {
 		return 0
 	}
 	for _, failed := range errs {
 		to &^= 1 << failed.Node
 	}
-	for node := range e.nodes {
-		if to.Has(node) && e.addListings(ctx, node, jobs) == nil {
+	for node := range s.nodes {
+		if to.Has(node) && s.addListings(ctx, node, jobs) == nil {
 			complete |= 1 << node
 		}
 	}
@@ -37,11 +37,11 @@ func (e *Engine) CopyJobList(ctx context.Context, to vote.Set) (complete vote.Se
 }
 
 // readListings reads the job list of every node.
-func (e *Engine) readListings(ctx context.Context) (map[string]listing, []NodeErr, error) {
+func (s *Store) readListings(ctx context.Context) (map[string]listing, []NodeErr, error) {
 	jobs := make(map[string]listing)
 	var mu sync.Mutex // guards jobs
-	errs, err := e.reader.all(ctx, func(ctx context.Context, node int) error {
-		return e.reader.listJobs(ctx, node, maxJobList, func(page []script.ListedJob) {
+	errs, err := s.all(ctx, func(ctx context.Context, node int) error {
+		return s.listJobs(ctx, node, maxJobList, func(page []script.ListedJob) {
 			mu.Lock()
 			defer mu.Unlock()
 			for _, j := range page {
@@ -55,7 +55,7 @@ func (e *Engine) readListings(ctx context.Context) (map[string]listing, []NodeEr
 }
 
 // addListings writes the jobs that a node does not list.
-func (e *Engine) addListings(ctx context.Context, node int, jobs map[string]listing) error {
+func (s *Store) addListings(ctx context.Context, node int, jobs map[string]listing) error {
 	var lacking []string
 	for name, l := range jobs {
 		if !l.nodes.Has(node) {
@@ -63,8 +63,8 @@ func (e *Engine) addListings(ctx context.Context, node int, jobs map[string]list
 		}
 	}
 	for names := range slices.Chunk(lacking, maxControlsPerWrite) {
-		write := e.commands.AddJobs(names, func(name string) int64 { return jobs[name].seen })
-		if _, err := e.reader.control(ctx, node, write, false); err != nil {
+		write := s.commands.AddJobs(names, func(name string) int64 { return jobs[name].seen })
+		if _, err := s.control(ctx, node, write, false); err != nil {
 			return err
 		}
 	}

@@ -1,4 +1,4 @@
-package quorum
+package jobstore
 
 import (
 	"context"
@@ -23,8 +23,8 @@ type HistoryRead struct {
 
 // ReadStatuses is like ReadStatus for many jobs, with far fewer script calls. It calls take once
 // for each index into jobs, from several goroutines, and returns when all calls have.
-func (e *Engine) ReadStatuses(ctx context.Context, jobs []string, take func(int, HistoryRead)) {
-	e.reader.histories(ctx, jobs, ledger.MaxTicks, "results", func(i int, read HistoryRead) bool {
+func (s *Store) ReadStatuses(ctx context.Context, jobs []string, take func(int, HistoryRead)) {
+	s.histories(ctx, jobs, ledger.MaxTicks, "results", func(i int, read HistoryRead) bool {
 		take(i, read)
 		return true
 	})
@@ -32,7 +32,7 @@ func (e *Engine) ReadStatuses(ctx context.Context, jobs []string, take func(int,
 
 // histories reads jobs in groups of script.MaxJobsPerRead, and passes each job to take. It starts
 // no further group once take has returned false. For newest and further, see ticks.lua.
-func (r *reader) histories(
+func (s *Store) histories(
 	ctx context.Context, jobs []string, newest int, further string,
 	take func(int, HistoryRead) (more bool),
 ) {
@@ -47,7 +47,7 @@ func (r *reader) histories(
 				if first >= len(jobs) {
 					return
 				}
-				group := jobGroup{reader: r, jobs: jobs[first:min(first+size, len(jobs))],
+				group := jobGroup{Store: s, jobs: jobs[first:min(first+size, len(jobs))],
 					newest: newest, further: further}
 				for i, read := range group.read(ctx) {
 					if !take(first+i, read) {
@@ -62,7 +62,7 @@ func (r *reader) histories(
 
 // A jobGroup is a read of as many jobs as fit into one script call.
 type jobGroup struct {
-	*reader
+	*Store
 	jobs    []string
 	newest  int
 	further string
@@ -74,14 +74,14 @@ func (g jobGroup) read(ctx context.Context) []HistoryRead {
 	for i, job := range g.jobs {
 		keys[i] = g.commands.Keys.Job(job)
 	}
-	replies := make([][]script.JobReply, g.nodes)
+	replies := make([][]script.JobReply, len(g.nodes))
 	_, err := g.all(ctx, func(ctx context.Context, node int) (err error) {
 		replies[node], err = g.readNode(ctx, node, keys)
 		return err
 	})
 	reads := make([]HistoryRead, len(g.jobs))
 	for i := range reads {
-		read, jobs := &reads[i], make([]*script.Job, g.nodes)
+		read, jobs := &reads[i], make([]*script.Job, len(g.nodes))
 		for node := range replies {
 			if reply := &replies[node][i]; reply.Err != nil {
 				read.Errs = append(read.Errs, NodeErr{Node: node, Err: reply.Err})

@@ -1,0 +1,21 @@
+package jobstore
+
+import (
+	"context"
+	"slices"
+)
+
+// LacksAppendOnlyFile reports whether the nodes that answer all say that they have no append-only
+// file. A write is then on no disk until the next snapshot, if any. It blocks for at most
+// NodeTimeout, or until ctx ends.
+func (s *Store) LacksAppendOnlyFile(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, s.group.Timeout())
+	defer cancel()
+	mayHave := make([]bool, len(s.nodes))
+	errs, _ := s.all(ctx, func(ctx context.Context, node int) error {
+		server, err := s.nodes[node].Describe(ctx)
+		mayHave[node] = err == nil && !server.NoAppendOnlyFile
+		return err
+	})
+	return len(errs) < len(s.nodes) && !slices.Contains(mayHave, true)
+}

@@ -1,0 +1,134 @@
+package jobstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+const (
+	// maxJobList limits the memory for one node's job names, in bytes, counting jobOverhead per
+	// name. That allows over two million names of 45 bytes. It also stops a node from sending an
+	// endless list.
+	maxJobList  = 256 << 20
+	jobOverhead = 64
+)
+
+var errJobListTooLong = fmt.Errorf("the list of jobs takes more than %d MiB: use fewer job names, "+
+	"or WithHistory(0) for short-lived jobs", maxJobList>>20)
+
+// A JobSummary is a job that the nodes know, with its newest tick.
+type JobSummary struct {
+	Name string
+	Seen time.Time // when a replica last announced it
+	ledger.JobHistory
+}
+
+// JobNames returns the jobs that the nodes know, and when each was last announced. It reads the
+// list in pages, and misses no job that stays listed throughout. Each page blocks and fails as
+// ReadTicks does. A job that only its pause keeps listed has the time of that record.
+func (s *Store) JobNames(
+	ctx context.Context,
+) (seen map[string]time.Time, errs []NodeErr, err error) {
+	seen = make(map[string]time.Time)
+	var mu sync.Mutex // guards seen
+	controls := make(ledger.Controls, len(s.nodes))
+	errs, err = s.all(ctx, func(ctx context.Context, node int) error {
+		const heavy = true
+		err := s.listJobs(ctx, node, maxJobList, func(page []script.ListedJob) {
+			mu.Lock()
+			defer mu.Unlock()
+			for _, j := range page {
+				if j.Seen.After(seen[j.Name]) {
+					seen[strings.Clone(j.Name)] = j.Seen // do not retain the whole page
+				}
+			}
+		})
+		if err != nil {
+			return err
+		}
+		// Damaged control records must not hide the list.
+		if read, err := s.control(ctx, node, s.commands.GetControls(nil), heavy); err == nil {
+			controls[node] = &read
+		}
+		return nil
+	})
+	for _, pause := range controls.ListedPauses() {
+		if _, listed := seen[pause.Job]; !listed {
+			seen[strings.Clone(pause.Job)] = time.UnixMilli(pause.Made()).UTC()
+		}
+	}
+	return seen, errs, err
+}
+
+// ReadJobs calls JobNames, and then reads the newest tick of each job. If a majority stops
+// answering in the meantime, errs says so, and some jobs have only Name and Seen. A job with a
+// damaged record also has only those fields, but causes no error. Otherwise ReadJobs behaves like
+// ReadTicks.
+func (s *Store) ReadJobs(ctx context.Context) (jobs []JobSummary, errs []NodeErr, err error) {
+	seen, errs, err := s.JobNames(ctx)
+	names := slices.Sorted(maps.Keys(seen))
+	jobs = slices.Grow(jobs, len(names))
+	for _, name := range names {
+		jobs = append(jobs, JobSummary{Name: name, Seen: seen[name]})
+	}
+	var failed sync.Once
+	s.histories(ctx, names, 1, "", func(i int, read HistoryRead) (more bool) {
+		jobs[i].JobHistory = read.History
+		if read.Err != nil || len(s.nodes)-countUnanswered(read.Errs) < s.majority {
+			failed.Do(func() { errs, err = read.Errs, read.Err })
+			return false
+		}
+		return true
+	})
+	return jobs, errs, err
+}
+
+// countUnanswered returns how many of the nodes did not reply at all.
+func countUnanswered(errs []NodeErr) (n int) {
+	for _, e := range errs {
+		_, damaged := errors.AsType[damagedRecord](e.Err)
+		if !damaged && !redisnode.IsErrorReply(e.Err) {
+			n++
+		}
+	}
+	return n
+}
+
+// listJobs passes a node's list of jobs to take, page by page, up to a limit in bytes.
+func (s *Store) listJobs(
+	ctx context.Context, node, limit int, take func([]script.ListedJob),
+) error {
+	const heavy, urgent = true, false
+	for after := (script.ListedJob{}); limit > 0; {
+		reply, err := s.group.Read(ctx, node, s.commands.ListJobs(after), heavy, urgent)
+		if err != nil {
+			return err
+		}
+		page, more, err := script.ParseJobPage(reply)
+		if err != nil {
+			return err
+		}
+		if take(page); !more {
+			return nil
+		}
+		last := page[len(page)-1]
+		if last == after {
+			return errors.New("invalid reply: the same page of jobs again")
+		}
+		after = last
+		for _, j := range page {
+			limit -= len(j.Name) + jobOverhead
+		}
+	}
+	return errJobListTooLong
+}
