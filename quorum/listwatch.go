@@ -100,11 +100,42 @@ func (w *ListWatch) checkWithin(d time.Duration) {
 func (w *ListWatch) run() {
 	w.mu.Lock()
 	w.due = time.Time{}
+	last := w.last
 	w.mu.Unlock()
 	w.engine.group.AwaitHealthChecks(listSoon)
-	if !w.engine.isStopped() && !w.engine.onlyMiniredis() {
+	if !w.engine.isStopped() && !w.engine.onlyMiniredis() && !w.confirm(last) {
 		w.Check(context.Background())
 	}
+}
+
+// confirm replaces every second check while all clients have the same list and all nodes answer. It
+// reports whether that is still so, and then schedules the next check. last may be nil.
+func (w *ListWatch) confirm(last *listReading) bool {
+	if last == nil || len(last.errs) > 0 || len(last.stored) != 1 {
+		return false
+	}
+	field, _ := encodeList(last.nodes, w.identity)
+	own, recorded := last.stored[field]
+	if !recorded || own.Age+time.Since(last.began) > listInterval*3/2 {
+		return false // the record must be renewed
+	}
+	e := w.engine
+	commands := slices.Repeat([]*redisnode.Command{e.commands.OnlyList(field)}, len(e.nodes))
+	for _, answer := range e.group.ExecAside(context.Background(), commands) {
+		if answer.Err != nil || answer.Reply != string(rune(script.Done)) {
+			return false
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.scheduleNext()
+	return true
+}
+
+// scheduleNext schedules the next regular check. It is just after the health checks and the
+// subscriptions' pings, so that an idle process wakes only once. Called with w.mu held.
+func (w *ListWatch) scheduleNext() {
+	w.checkWithin(listInterval - w.engine.group.Timestamp(time.Now())%listInterval + time.Millisecond)
 }
 
 // Check records the client's list, unless the engine is read-only, and returns all recorded lists,
@@ -153,9 +184,7 @@ func (w *ListWatch) store(r *listReading, all []comparedList, changed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
-	// This is just after the health checks and the subscriptions' pings, so that an idle process
-	// wakes only once.
-	w.checkWithin(listInterval - w.engine.group.Timestamp(now)%listInterval + time.Millisecond)
+	w.scheduleNext()
 	if w.last != nil && r.began.Before(w.last.began) {
 		return // a concurrent check has a newer result
 	}

@@ -7,6 +7,12 @@ import (
 	"time"
 )
 
+//go:embed fields.lua
+var fieldsText string
+
+//go:embed onlylist.lua
+var onlyListText string
+
 //go:embed lists.lua
 var listsText string
 
@@ -16,7 +22,10 @@ var findKeysText string
 // Lists records the client's list of nodes, and reads those of all clients. It is not Timed,
 // although its reply has the node's time: a damaged reply must not pass for a clock step, which
 // would cost the node its vote.
-var Lists = newScript("lists", listsText, 1)
+var Lists = newScript("lists", fieldsText+listsText, 1)
+
+// OnlyList reports whether the client's list is still the only one, with fewer commands than Lists.
+var OnlyList = newScript("lists", onlyListText, 1)
 
 // FindKeys reports which of five keys exist.
 var FindKeys = newScript("findkeys", findKeysText, 5)

@@ -10,6 +10,8 @@
 --       3, 4 the date and the details of that list
 --       5 how long a list stays after its last write, ms
 --
+-- fields.lua is prepended to this script.
+--
 -- Reply: "+", the node's time as seconds and microseconds, and strings as in ticks.lua: the node's
 -- name ('' if it has none) and the age of the name. Then, newest first, each list, the ages of its
 -- write and of its date, and its details.
@@ -24,16 +26,22 @@ local function digits(n) return string.format('%.0f', n) end
 -- A time in the future means that the node's clock was set back. It cannot be compared with others.
 local function isRecent(at) return at <= now and now - at <= lifetime end
 
-local named, name = string.match(call('HGET', hash, 'node') or '', '^(%d+) (%w+)$')
+local fields, values = {}, {}
+for field, value in fieldsOf(hash) do
+  fields[#fields + 1] = field
+  values[field] = value
+end
+
+local named, name = string.match(values.node or '', '^(%d+) (%w+)$')
 if not name or #name > 32 or tonumber(named) > now then named, name = now, '' end
 
 local date = tonumber(ARGV[3])
 -- If the list lacks the node's name, its date may come from the clock of another server.
 local records = writes and name ~= '' and string.find(own, '+' .. name, 1, true) and isRecent(date)
 local lists, unwanted = {}, {}
-for _, field in ipairs(call('HKEYS', hash)) do
+for _, field in ipairs(fields) do
   if field ~= 'node' then
-    local value = call('HGET', hash, field)
+    local value = values[field]
     local written, dated, details = string.match(value, '^(%d+) (%d+) (.*)$')
     written, dated = tonumber(written or ''), tonumber(dated or '')
     if not (details and isRecent(written) and dated <= written and #field + #value <= maxSize) then

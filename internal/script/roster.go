@@ -14,7 +14,7 @@ var rosterText string
 var peekText string
 
 // Roster lists the replicas that run a Scheduler.
-var Roster = newScript("roster", rosterText, 1)
+var Roster = newScript("roster", fieldsText+rosterText, 1)
 
 // MaxPeeks is the maximum number of ticks in one call of peek.lua.
 const MaxPeeks = 250

@@ -6,6 +6,8 @@
 -- ARGV  1 the caller's ID  2 the summary of its jobs; '' removes the caller
 --       3 how long a replica stays listed, ms
 --
+-- fields.lua is prepended to this script.
+--
 -- Reply: "+", and for each other replica a line feed, its ID, a space and its summary.
 local call, hash, own, lifetime = redis.call, KEYS[1], ARGV[1], tonumber(ARGV[3])
 local maxOthers, maxSize = 1000, 380 -- together below MaxReadReply
@@ -19,8 +21,7 @@ call('HSET', hash, own, string.format('%.0f ', now) .. ARGV[2])
 call('PEXPIRE', hash, ARGV[3])
 
 local reply = {'+'}
-for _, id in ipairs(call('HKEYS', hash)) do
-  local value = call('HGET', hash, id)
+for id, value in fieldsOf(hash) do
   local at, summary = string.match(value, '^(%d+)( .*)$')
   local age = at and now - at -- negative if the node's clock was set back
   if not age or age < 0 or age > lifetime or #id + #value > maxSize or #reply > maxOthers then

@@ -23,6 +23,12 @@ func (b *Builder) Lists(p ListsParams) *redisnode.Command {
 		key, p.Name, p.Field, p.Date.Milliseconds(), p.Details, ceilMillis(p.Lifetime))
 }
 
+// OnlyList returns the command that checks whether a list is still the only one.
+func (b *Builder) OnlyList(field string) *redisnode.Command {
+	key := b.Keys.Lock(keyspace.Lists)
+	return newCommand(script.OnlyList, key, key, field)
+}
+
 // DataKeys are the keys that FindKeys looks for, without the prefix. Every client with the restart
 // guard leaves one of the first two on each node that it reaches.
 var DataKeys = [...]string{
