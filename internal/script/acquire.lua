@@ -52,8 +52,10 @@ local function acquire(lock, hash, owner, proposal, least)
   -- It must not be below the floor, which exceeds all tokens of a lost or expired counter.
   local token = proposal
   if least and exceeds(least, token) then token = least end
-  if exceeds(token, maxToken) then token = maxToken end
-  if exceeds(minToken, token) then token = minToken end
+  local number = token + 0
+  if number > ceiling or number < floor then
+    token = string.format('%.0f', math.max(math.min(number, ceiling), floor))
+  end
   counter = call('HGET', hash, 'token')
   if counter and not exceeds(token, counter) then
     token = string.format('%.0f', counter + 1)
@@ -61,8 +63,10 @@ local function acquire(lock, hash, owner, proposal, least)
   call('HSET', hash, 'token', token)
   -- Renewing the hash's TTL on every grant would cost too much. It is renewed only when a digit
   -- before the last ten changes, and the TTL includes the time that this can take. The TTL is never
-  -- shortened, because the hash can hold tick records, which live longer.
-  if (not counter or string.sub(counter, 1, -11) ~= string.sub(token, 1, -11))
+  -- shortened, because the hash can hold tick records, which live longer. Only the hash of a
+  -- reserved name can exist without a counter.
+  local isNew = not counter and not string.find(hash, 'ql:h:ql:', 1, true)
+  if isNew or (not counter or string.sub(counter, 1, -11) ~= string.sub(token, 1, -11))
     and call('PTTL', hash) < tonumber(ARGV[6]) then
     call('PEXPIRE', hash, ARGV[6])
   end
