@@ -100,18 +100,20 @@ func (w *ListWatch) checkWithin(d time.Duration) {
 func (w *ListWatch) run() {
 	w.mu.Lock()
 	w.due = time.Time{}
-	last := w.last
 	w.mu.Unlock()
 	w.engine.group.AwaitHealthChecks(listSoon)
-	if !w.engine.isStopped() && !w.engine.onlyMiniredis() && !w.confirm(last) {
+	if !w.engine.isStopped() && !w.engine.onlyMiniredis() && !w.confirm() {
 		w.Check(context.Background())
 	}
 }
 
 // confirm replaces every second check while all clients have the same list and all nodes answer. It
-// reports whether that is still so, and then schedules the next check. last may be nil.
-func (w *ListWatch) confirm(last *listReading) bool {
-	if last == nil || len(last.errs) > 0 || len(last.stored) != 1 {
+// reports whether that is still so, and then schedules the next check.
+func (w *ListWatch) confirm() bool {
+	w.mu.Lock()
+	last, settled := w.last, time.Since(w.changedAt) > listWait
+	w.mu.Unlock()
+	if !settled || last == nil || len(last.errs) > 0 || len(last.stored) != 1 {
 		return false
 	}
 	field, _ := encodeList(last.nodes, w.identity)
