@@ -48,7 +48,7 @@ func (l *listLink) Name() string { return l.addr }
 func (l *listLink) Exec(ctx context.Context, batch *redisnode.Batch) error {
 	err := l.Link.Exec(ctx, batch)
 	if reply := l.reply.Load(); reply != nil && len(batch.Calls) > 0 &&
-		batch.Calls[0].Command.Script == script.Lists {
+		batch.Calls[0].Command.Script.Name == script.Lists.Name {
 		if batch.Calls[0].Reply = *reply; *reply == "" {
 			return errors.New("redis: can't parse reply")
 		}
@@ -128,7 +128,7 @@ func TestUnsafeListsAreNoticedOnBothSidesWithin15Seconds(t *testing.T) {
 		{"A", "ABC"}, {"ABC", "ABD"}, {"ABC", "ABCD"}, {"ABC", "ADE"},
 	} {
 		for _, maxTTL := range []time.Duration{time.Second, 8 * time.Second, 24 * time.Hour} {
-			for _, after := range []time.Duration{0, 28_900, 29_000, 29_100, 35_000} {
+			for _, after := range []time.Duration{0, 28_900, 29_000, 29_100, 35_000, 39_100, 45_000} {
 				inBubble(t, 5, func(f *fixture) {
 					ttl := func(cfg *redlock.Config) { cfg.MaxTTL = maxTTL }
 					delayReplies(5*time.Millisecond, f.nodes...)
@@ -380,6 +380,27 @@ func TestTheListCostsOneCallIn10Seconds(t *testing.T) {
 		f.letter('C').RestartEmpty()
 		if got := calls(100 * time.Second); got > 20 {
 			f.Errorf("one client made %d calls in the 100 s after a restart, want at most 20", got)
+		}
+	})
+}
+
+func TestTheOnlyListIsWrittenEvery20SecondsAndNeverExpires(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		f.listUser("one", "ABC")
+		time.Sleep(65 * time.Second)
+		writes := 0
+		for range 20 {
+			time.Sleep(10 * time.Second)
+			switch left := f.letter('A').TTL(listsKey); {
+			case left > 20*time.Second:
+				writes++
+			case left < 10*time.Second:
+				f.Fatalf("the list expires in %v, want time for another try", left)
+			}
+		}
+		if writes != 10 {
+			f.Errorf("got %d writes in 200 s, want 10", writes)
 		}
 	})
 }
