@@ -3,6 +3,15 @@ package mutants
 // scriptMutants are the mutants of the Lua scripts.
 var scriptMutants = []Mutant{
 	{
+		Name:    "a job's first counter shortens its hash, Lua",
+		Rule:    "the TTL of a hash is never shortened",
+		File:    "internal/script/acquire.lua",
+		Old:     " and not string.find(hash, 'ql:h:ql:', 1, true)",
+		New:     "",
+		Package: "./internal/testing/nodetest",
+		Run:     "^TestMiniredis$/^fencing$",
+	},
+	{
 		Name:    "acquire overwrites a lock, simulated Lua",
 		Rule:    "a node grants a lock to one client at a time",
 		File:    "internal/script/acquire.lua",

@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"strings"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/script"
@@ -119,6 +120,14 @@ var counterCases = append(counterTableCases(), []testCase{
 		f.swap(req.Token, "ql1:me/2", req.TTL, script.Done)
 		f.raise("ql1:me/2", longToken, script.Done)
 		f.wantTTL(f.keys.Hash, longTTL)
+	}},
+	{"the first counter in a job's hash does not shorten its TTL", func(f *fixture) {
+		const longTTL = 60 * 24 * time.Hour
+		req := f.request("ql1:me/1")
+		req.Keys = KeysOf(strings.TrimSuffix(f.keys.Lock, f.keys.Name), "ql:job:"+f.keys.Name)
+		f.Data.SetHash(req.Keys.Hash, map[string]string{"plan": "1 8 1000 daily"}, longTTL)
+		f.acquire(req, script.Done)
+		f.wantTTL(req.Keys.Hash, longTTL)
 	}},
 	{"raise increases the counter", func(f *fixture) {
 		req := f.request("ql1:me/1")

@@ -237,47 +237,6 @@ func (s *sender) deliver(b *sentBatch, err error) bool {
 	return sendNext
 }
 
-// workerIdleTimeout is how long a worker waits for its next batch. When a few clients take turns at
-// one lock, the next turn comes sooner than that.
-const workerIdleTimeout = 100 * time.Millisecond
-
-// workers is the pool of goroutines that send batches. A worker stays briefly after its last batch,
-// because calls into go-redis need a deep stack. Growing the stack of a new goroutine for every
-// batch took a sixth of a single caller's CPU time.
-type workers struct {
-	idle    chan func() // idle workers receive from it
-	stopped <-chan struct{}
-}
-
-func newWorkers(stopped <-chan struct{}) workers {
-	return workers{idle: make(chan func()), stopped: stopped}
-}
-
-// run calls task on a worker, even after stopped is closed. It does not block.
-func (w *workers) run(task func()) {
-	select {
-	case w.idle <- task:
-	default:
-		go w.work(task)
-	}
-}
-
-func (w *workers) work(task func()) {
-	timeout := time.NewTimer(workerIdleTimeout)
-	defer timeout.Stop()
-	for {
-		task()
-		timeout.Reset(workerIdleTimeout)
-		select {
-		case task = <-w.idle:
-		case <-timeout.C:
-			return
-		case <-w.stopped:
-			return
-		}
-	}
-}
-
 // rttWindow is the length of a window. The shortest round trip counts in its window and the next.
 const rttWindow = 5 * time.Second
 

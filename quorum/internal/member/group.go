@@ -71,7 +71,7 @@ func (e *env) now() clock.Reading { return e.settings.Clock.Now() }
 
 // Timestamp converts t to the form in which requests store their deadlines: the time since the
 // group was created. A timestamp takes a third of the memory of a time.Time, which matters because
-// a lock and its unlock make ten requests to five nodes. t must have a monotonic readine.
+// a lock and its unlock make ten requests to five nodes. t must have a monotonic reading.
 func (e *env) Timestamp(t time.Time) time.Duration { return t.Sub(e.created) }
 
 // timeOf is the inverse of Timestamp.
@@ -87,7 +87,7 @@ type Group struct {
 	members []*member
 
 	preferred preferred
-	workers   workers
+	workers   *workers
 	servers   serverOwners
 	clocks    clockWatch
 	hints     *hints

@@ -18,6 +18,9 @@ const (
 	// checkRetryDelay is the interval while the node cannot be admitted, for example because it is
 	// still loading its data.
 	checkRetryDelay = time.Second
+	// trialInterval is the time between two trial writes to a node that has refused nothing. A node
+	// that refuses all writes is noticed sooner, because it also refuses the client's list of nodes.
+	trialInterval = 5 * time.Minute
 )
 
 // A healthCheck repeats the handshake with one node: periodically, and whenever the connection
@@ -27,10 +30,11 @@ const (
 // The health check keeps a Pub/Sub subscription open, because only such a connection reports a
 // break without a request.
 //
-// The fields after hints are guarded by member.mu.
+// The fields after triedAt are guarded by member.mu.
 type healthCheck struct {
-	m     *member
-	hints *hints
+	m       *member
+	hints   *hints
+	triedAt time.Time // of the last trial write that passed; only for the running check
 
 	listener redisnode.Listener
 	timer    *time.Timer     // of the next check; nil if health checks were not started
@@ -55,6 +59,7 @@ func (g *Group) StartHealthChecks() {
 				l.Close()
 			}
 		}, listeners)
+		runtime.AddCleanup(g, func(w *workers) { close(w.collected) }, g.workers)
 	}
 }
 
@@ -117,6 +122,7 @@ func (h *healthCheck) connectionChanged(event redisnode.Event) {
 	defer m.mu.Unlock()
 	if !m.closed && (event.Kind == redisnode.Broken || m.HasConnections()) {
 		m.guard.reconnected()
+		m.needsTrial.Store(true)
 		go h.run() // no timer: see clock.TimerDelay
 	}
 }
@@ -164,8 +170,8 @@ func (h *healthCheck) run() {
 	}
 }
 
-// check runs the handshake and a trial write, unless the node is miniredis, is failing or has just
-// refused a vote.
+// check runs the handshake and any trial write that is due, unless the node is miniredis, is
+// failing or has just refused a vote.
 func (h *healthCheck) check() (refusal, err error) {
 	m := h.m
 	if m.isMiniredis() {
@@ -189,10 +195,27 @@ func (h *healthCheck) check() (refusal, err error) {
 		m.guard.backoff.update(refusal)
 	}
 	if err == nil && refusal == nil && m.HasConnections() {
-		// The result is only for reports, so a trial without an answer opens no circuit breaker.
-		refusal, _ = m.tryWrite(ctx)
+		refusal = h.tryWriteIfDue(ctx)
+		if !m.isMiniredis() {
+			m.workers.stay.Store(true)
+		}
 	}
 	return refusal, err
+}
+
+// tryWriteIfDue sends a trial write, unless the node has passed one recently and has refused
+// nothing since. The result is only for reports, so a trial without an answer opens no circuit
+// breaker.
+func (h *healthCheck) tryWriteIfDue(ctx context.Context) (refusal error) {
+	if !h.m.needsTrial.Swap(false) && time.Since(h.triedAt) < trialInterval {
+		return nil
+	}
+	h.triedAt = time.Time{}
+	refusal, err := h.m.tryWrite(ctx)
+	if refusal == nil && err == nil {
+		h.triedAt = time.Now()
+	}
+	return refusal
 }
 
 // AwaitHealthChecks blocks until the health checks that are running now have ended, or for at most

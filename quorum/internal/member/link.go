@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 )
@@ -14,6 +15,10 @@ type link struct {
 	*env
 	node  redisnode.Node
 	clock *nodeClock
+
+	// needsTrial says that the node may refuse locks: it has replied with an error, or has been
+	// reconnected. The next health check clears it.
+	needsTrial atomic.Bool
 }
 
 // exec sends a batch to the node once, and samples the node's clock from the replies. It recovers
@@ -35,6 +40,11 @@ func (l *link) exec(ctx context.Context, batch *redisnode.Batch) (err error) {
 	}
 	if err = asNodeTimeout(err); err == nil {
 		batch.Stepped = l.clock.sample(batch, batch.Sent, l.now(), l.isMiniredis()) || batch.Stepped
+		for i := range batch.Calls {
+			if batch.Calls[i].Err != nil {
+				l.needsTrial.Store(true)
+			}
+		}
 	}
 	return err
 }

@@ -48,7 +48,7 @@ type member struct {
 
 func newMember(g *Group, node redisnode.Node, index int) *member {
 	m := &member{index: index,
-		preferred: &g.preferred, workers: &g.workers, servers: &g.servers,
+		preferred: &g.preferred, workers: g.workers, servers: &g.servers,
 		notifier: &notifier{settings: &g.settings, node: index}}
 	m.link = &link{env: g.env, node: node, clock: &nodeClock{env: g.env,
 		onStep: func(wallShift, limit time.Duration) { g.clocks.attributeStep(m, wallShift, limit) }}}

@@ -189,7 +189,9 @@ func (m *member) recordTrial(refusal error) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.writeErr = refusal
+	if m.writeErr = refusal; refusal != nil {
+		m.needsTrial.Store(true) // only a trial clears the error
+	}
 	return refusal
 }
 

@@ -1,0 +1,66 @@
+package member
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// workerIdleTimeout is how long a worker waits for its next batch. When a few clients take turns
+	// at one lock, the next turn comes sooner than that. It is short, because tests on in-memory
+	// nodes and miniredis often do not close their client.
+	workerIdleTimeout = 100 * time.Millisecond
+	// workerStay replaces workerIdleTimeout once a real server has passed a health check, so that an
+	// occasional lock finds a worker too.
+	workerStay = time.Minute
+)
+
+// workers is the pool of goroutines that send batches. A worker stays after its last batch, because
+// calls into go-redis need a deep stack. Growing the stack of a new goroutine for every batch took
+// a sixth of a single caller's CPU time.
+//
+// An idle worker has no reference to the group, which can therefore be garbage collected.
+type workers struct {
+	idle      chan func() // idle workers receive from it
+	stopped   <-chan struct{}
+	collected chan struct{} // closed when the group has been garbage collected
+	stay      atomic.Bool   // see workerStay
+}
+
+func newWorkers(stopped <-chan struct{}) *workers {
+	return &workers{idle: make(chan func()), stopped: stopped, collected: make(chan struct{})}
+}
+
+// run calls task on a worker, even after stopped is closed. It does not block.
+func (w *workers) run(task func()) {
+	select {
+	case w.idle <- task:
+	default:
+		go w.work(new(task))
+	}
+}
+
+// work runs *task and further tasks. It clears *task after each, because the arguments of a
+// goroutine stay reachable until it ends.
+func (w *workers) work(task *func()) {
+	timeout := time.NewTimer(workerIdleTimeout)
+	defer timeout.Stop()
+	for {
+		(*task)()
+		*task = nil
+		if w.stay.Load() {
+			timeout.Reset(workerStay)
+		} else {
+			timeout.Reset(workerIdleTimeout)
+		}
+		select {
+		case *task = <-w.idle:
+		case <-timeout.C:
+			return
+		case <-w.collected:
+			return
+		case <-w.stopped:
+			return
+		}
+	}
+}
