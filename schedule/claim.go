@@ -7,47 +7,31 @@ import (
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
-	"github.com/quorumlock/quorumlock/schedule/internal/slots"
 )
 
-// The bounds of the pause before an undecided tick asks for a slot again.
-const minSlotPause, maxSlotPause = time.Second, 16 * time.Second
+// minPause is the shortest pause between two tries of a tick.
+const minPause = time.Second
 
-// claimOnTime claims a tick that is due. With a pool, it first waits for a slot, during which it
-// holds no lock and has written nothing.
-//
-// A tick can stay undecided for its whole Grace, as while a node is down. So it gives its slot
-// back, and tries again behind all ticks that become due within that Grace. The tick of a row also
-// tries again if the Source has failed, or if its answer has expired.
-func (j *job) claimOnTime(
-	ctx context.Context, t claim.Tick, pool *slots.Pool,
-) (g *claim.Grant, err error) {
-	if err := j.claimer.AwaitTurn(ctx, t); err != nil {
-		return nil, err
+// claimOnTime claims a tick that needs no slot. The tick of a row tries again if the Source has
+// failed, or if its answer has expired.
+func (j *job) claimOnTime(ctx context.Context, t claim.Tick) (*claim.Grant, error) {
+	for {
+		g, err := j.claimNow(ctx, t)
+		if !errors.As(err, new(rereadError)) || isFinal(err) || !j.pauseClaim(ctx, t, minPause) {
+			return g, err
+		}
 	}
-	t.InSlot = pool != nil
-	for place, pause := t.At, minSlotPause; ; pause = min(2*pause, maxSlotPause) {
-		var slot *slots.Slot
-		if t.InSlot {
-			if slot, err = j.takeSlot(ctx, pool, t, place); err != nil {
-				return nil, err
-			}
-		}
-		if g, err = j.claimNow(ctx, t); err == nil {
-			g.Slot = slot
-			return g, nil
-		}
-		slot.Release()
-		if !t.InSlot {
-			pause = minSlotPause
-		}
-		again := t.InSlot && errors.Is(err, ErrTickUndecided) || errors.As(err, new(rereadError))
-		if !again || errors.Is(err, redlock.ErrClosed) || errors.As(err, new(claim.ForgottenError)) ||
-			t.TimeLeft(j.claimer.Now()) <= pause || !claim.Sleep(ctx, pause) {
-			return nil, err
-		}
-		place = t.At.Add(t.Grace)
-	}
+}
+
+// isFinal reports whether a further try would not change the result of a claim.
+func isFinal(err error) bool {
+	return !errors.Is(err, ErrTickUndecided) || errors.Is(err, redlock.ErrClosed) ||
+		errors.As(err, new(claim.ForgottenError))
+}
+
+// pauseClaim waits for d. It returns false if t would have no time left, or if ctx ends.
+func (j *job) pauseClaim(ctx context.Context, t claim.Tick, d time.Duration) bool {
+	return t.TimeLeft(j.claimer.Now()) > d && claim.Sleep(ctx, d)
 }
 
 // claimNow claims a tick, unless the tick is left for a catch-up run.
@@ -60,18 +44,6 @@ func (j *job) claimNow(ctx context.Context, t claim.Tick) (*claim.Grant, error) 
 		return j.claimRow(ctx, t)
 	}
 	return j.claimer.Claim(ctx, t)
-}
-
-// takeSlot waits for a slot. A tick that meets this replica's own run shares the slot of that run,
-// because the run lock keeps the two apart. If it waited, it would be missed and not skipped.
-func (j *job) takeSlot(
-	ctx context.Context, pool *slots.Pool, t claim.Tick, place time.Time,
-) (*slots.Slot, error) {
-	run := j.newestRun.Load()
-	if run != nil && run.Lock != nil && run.Lock.Remaining() > 0 && run.Slot.Share() {
-		return run.Slot, nil
-	}
-	return j.claimer.AwaitSlot(ctx, pool, t, place)
 }
 
 // errRowChanged ends a claim whose job was replaced or deleted. It is not reported.

@@ -38,15 +38,12 @@ type dueTick struct {
 	proceed <-chan bool // see runner.start; nil unless gocron has fired the tick
 }
 
-// startDue claims a tick and starts its run; see runner.start. A failed claim is reported only if
-// the tick was due here: an earlier tick may have run before the nodes lost their data.
+// startDue claims a tick and starts its run; see runner.start. If the tick was not due here, a
+// failed claim is reported only if it met a run or a pause: the tick may have run before the nodes
+// lost their data.
 func (d *dispatcher) startDue(ctx context.Context, t dueTick) (done <-chan error, err error) {
-	var pool *slots.Pool
-	if d.ticksWait || t.proceed == nil && d.slots.Limited() { // gocron limits only what it fires
-		pool = d.slots
-	}
 	j := t.job
-	g, err := j.claimOnTime(ctx, t.Tick, pool)
+	g, err := d.claimDue(ctx, t)
 	taken := errors.Is(err, ErrTickTaken)
 	if err == nil || taken && !j.claimer.Rank.HasPeers() { // a peek does not read the nodes' clocks
 		d.clock.ClaimAnswered()
@@ -55,17 +52,31 @@ func (d *dispatcher) startDue(ctx context.Context, t dueTick) (done <-chan error
 	}
 	if err == nil || taken {
 		d.tickLog.Decided(t.At)
+		j.claimer.ResetPlace()
 	}
 	switch {
 	case err == nil:
 		j.recovery.Claimed(t.At, nil)
 		return d.runner.start(j, g, t.proceed), nil
-	case t.dueHere:
+	case t.dueHere, errors.Is(err, ErrTickOverlap), errors.Is(err, ErrTickPaused),
+		errors.Is(err, claim.ErrTickWaits):
 		d.reportSkipped(j, t.At, false, err)
 	default:
 		d.tickLog.Debug("schedule: tick from before startup not run here", j.name, t.At, err)
 	}
 	return nil, err
+}
+
+// claimDue waits for this replica's turn, and for a slot if the tick needs one, and then claims it.
+func (d *dispatcher) claimDue(ctx context.Context, t dueTick) (*claim.Grant, error) {
+	if err := t.job.claimer.AwaitTurn(ctx, t.Tick); err != nil {
+		return nil, err
+	}
+	if d.ticksWait || t.proceed == nil && d.slots.Limited() { // gocron limits only what it fires
+		q := queuedTick{tick: t.Tick, job: t.job, pool: d.slots, running: &d.runner.running}
+		return q.claimInSlot(ctx)
+	}
+	return t.job.claimOnTime(ctx, t.Tick)
 }
 
 // startUnfired calls startDue for a tick that gocron has not fired. As in gocron, the claim's
@@ -81,6 +92,22 @@ func (d *dispatcher) startUnfired(t dueTick) {
 		}
 	}()
 	_, _ = d.startDue(ctx, t) // it has reported the error
+}
+
+// hasGocronLimit reports whether gocron limits the concurrent runs.
+func (d *dispatcher) hasGocronLimit() bool { return d.slots.Limited() && !d.ticksWait }
+
+// maxSlotWait returns the job's retryPolicy.maxSlotWait. A run with a timeout and no run lock must
+// end in time, because other replicas then report it as lost.
+func (d *dispatcher) maxSlotWait(j *job) time.Duration {
+	mustEnd := j.claimer.AllowOverlap && j.retry.timeout > 0
+	switch {
+	case j.retry.retries == 0, d.hasGocronLimit(), mustEnd && !d.ticksWait:
+		return 0
+	case mustEnd:
+		return min(j.ticks.MaxGrace(), year)
+	}
+	return year
 }
 
 // startLate starts a run that a late claim or the claim of an owed tick has won.

@@ -24,6 +24,7 @@ type hooks struct {
 	registered chan struct{}                // closed when job.gocron is set
 	tickets    chan *ticket                 // from Lock to task; capacity 1
 	expected   atomic.Pointer[[2]time.Time] // the next two scheduled times; see expectTick
+	backup     backupTimer
 }
 
 // register adds a job to gocron with the given schedule. If gocron is running, it may call Lock
@@ -71,6 +72,11 @@ func (h *hooks) Lock(ctx context.Context, _ string) (gocron.Lock, error) {
 	}
 	if t.At.Before(j.spec.Bounds.StartAt) || t.At.Before(j.since()) {
 		return nil, errBeforeStartAt
+	}
+	done, started := h.backup.cover(h.dispatcher, j, t)
+	defer done()
+	if started {
+		return nil, errFiredLate
 	}
 	return h.issueTicket(ctx, t)
 }

@@ -40,7 +40,6 @@ type job struct {
 	removed chan struct{} // closed by Remove, and when a row gets new times or options
 	deleted chan struct{} // like removed, but stays open while the row has a job
 
-	newestRun     atomic.Pointer[claim.Grant]          // nil once that run has ended
 	retired       atomic.Pointer[lastRunTimes]         // nil until the job retires
 	quorumFailure atomic.Pointer[bridge.QuorumFailure] // for the status page
 }
@@ -114,10 +113,4 @@ func (j *job) noteQuorumFailure(tick Tick, err error) {
 		}
 	}
 	j.quorumFailure.Store(failure)
-}
-
-// releaseSlot records that a run has ended.
-func (j *job) releaseSlot(g *claim.Grant) {
-	j.newestRun.CompareAndSwap(g, nil)
-	g.Slot.Release()
 }

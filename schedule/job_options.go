@@ -51,15 +51,21 @@ type retryPolicy struct {
 	timeout time.Duration // 0 means no limit
 	retries int
 	backoff time.Duration
+
+	// maxSlotWait is how long all retries of a run wait for slots at most. With 0, a run keeps its
+	// slot during a backoff.
+	maxSlotWait time.Duration
 }
 
-// maxRunTime returns how long all calls and backoffs of a run take at most, or 0 for no limit.
+// year stands for no limit. Sums of longer times could overflow.
+const year = 365 * 24 * time.Hour
+
+// maxRunTime returns how long all calls and waits of a run take at most, or 0 for no limit.
 func (p retryPolicy) maxRunTime() time.Duration {
-	const year = 365 * 24 * time.Hour // beyond it, the sum could overflow
 	if p.timeout == 0 || p.timeout > year {
 		return 0
 	}
-	total, backoff := p.timeout, p.backoff
+	total, backoff := p.timeout+p.maxSlotWait, p.backoff
 	for range p.retries {
 		total, backoff = total+backoff+p.timeout, min(2*backoff, maxBackoff)
 	}

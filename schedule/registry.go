@@ -100,9 +100,10 @@ func (r *registry) newJob(p parsedJob) *job {
 		MaxAttempts: o.attempts, FinishCommit: true, Now: r.clock.Now, Window: r.window,
 		Abandoned: &r.abandoned, Controls: r.controls, StoresResults: j.ticks.Recorder.KeepsResults(),
 		Rank: r.roster.NewJob(name, sp.Description(), j.row != nil)}
+	j.retry.maxSlotWait = r.dispatcher.maxSlotWait(j)
 	host := newJobHost(r.dispatcher, j, func() { r.retire(j) })
 	j.recovery = r.scanner.Adopt(&recovery.Job{Host: host, Claimer: j.claimer,
-		Ticks: j.ticks, Spec: sp, CatchUp: o.catchUp, MaxRunTime: o.retry.maxRunTime(),
+		Ticks: j.ticks, Spec: sp, CatchUp: o.catchUp, MaxRunTime: j.retry.maxRunTime(),
 		Added: added, Row: p.recovery, AnnounceOnly: o.exactlyOnce})
 	if o.exactlyOnce {
 		j.once = r.checkpoints.NewJob(once.JobConfig{Host: onceHost{host}, Claimer: j.claimer,

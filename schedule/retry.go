@@ -7,16 +7,18 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/slots"
 )
 
 // cancelWindow is how long a run in its backoff outlasts Remove. A program may call Cancel right
 // after Remove, and that call should not fail with ErrNotRunning.
 const cancelWindow = time.Second
 
-// errNotRetried is added to the error of a run whose backoff was ended by Shutdown or Remove.
+// errNotRetried is added to the error of a run that ends although it has retries left.
 var errNotRetried = errors.New("not retried")
 
 // A retrier makes the calls of a run; see WithRetry.
@@ -24,6 +26,7 @@ type retrier struct {
 	shutdown context.Context // canceled when Shutdown begins
 	clock    *gocronx.Clock
 	log      *slog.Logger
+	slots    *slots.Pool
 }
 
 // callWithRetries calls the job's function until it succeeds or may not be retried, and returns the
@@ -31,6 +34,7 @@ type retrier struct {
 func (r retrier) callWithRetries(
 	ctx context.Context, j *job, g *claim.Grant, tick Tick, retries *int,
 ) error {
+	slotWait := j.retry.maxSlotWait
 	for backoff := j.retry.backoff; ; backoff = min(2*backoff, maxBackoff) {
 		err := j.call(ctx, tick)
 		if err == nil || tick.Retry == j.retry.retries || ctx.Err() != nil ||
@@ -42,15 +46,9 @@ func (r retrier) callWithRetries(
 				"retry", tick.Retry+1, "backoff", backoff, "error", safetext.ShortError(err))
 			g.RecordRetry(tick.Retry+1, r.clock.Now().Add(backoff), err)
 		}
-		select {
-		case <-time.After(backoff):
-			if j.row != nil {
-				r.rereadForRetry(ctx, j)
-			}
-		case <-ctx.Done():
-		case <-r.shutdown.Done():
-		case <-j.deleted:
-			claim.Sleep(ctx, cancelWindow)
+		ready := r.backOff(ctx, j, g, backoff, &slotWait)
+		if ready && j.row != nil {
+			r.rereadForRetry(ctx, j)
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -59,10 +57,45 @@ func (r retrier) callWithRetries(
 			return fmt.Errorf("%w (%w because of Shutdown)", err, errNotRetried)
 		case j.isDeleted():
 			return fmt.Errorf("%w (%w because the job was removed)", err, errNotRetried)
+		case !ready:
+			return fmt.Errorf("%w (%w because no slot became free within Grace)", err, errNotRetried)
 		}
 		tick.Retry++
 		*retries = tick.Retry
 	}
+}
+
+// backOff waits until the next call may start, and reports whether it may. The run gives up its
+// slot, and then queues like a tick that is due at that time. slotWait is how long it may still
+// wait for slots.
+func (r retrier) backOff(
+	ctx context.Context, j *job, g *claim.Grant, backoff time.Duration, slotWait *time.Duration,
+) bool {
+	wait := func(d time.Duration, granted <-chan struct{}) (uninterrupted bool) {
+		select {
+		case <-time.After(clock.TimerDelay(d)):
+			return true
+		case <-granted:
+			return true
+		case <-ctx.Done():
+		case <-r.shutdown.Done():
+		case <-j.deleted:
+			claim.Sleep(ctx, cancelWindow)
+		}
+		return false
+	}
+	if g.Slot == nil || j.retry.maxSlotWait == 0 {
+		return wait(backoff, nil)
+	}
+	g.Slot.Release()
+	if g.Slot = nil; !wait(backoff, nil) {
+		return false
+	}
+	began, granted := time.Now(), make(chan struct{})
+	defer func() { *slotWait -= time.Since(began) }()
+	g.Slot = r.slots.Request(slots.Request{Job: j.name, At: g.At, Place: r.clock.Now(),
+		Ready: func() { close(granted) }})
+	return g.Slot.Granted() || wait(*slotWait, granted) && g.Slot.Granted()
 }
 
 // rereadForRetry reads the row before a retry, which finds a deletion or a new Run. It ignores a

@@ -29,6 +29,9 @@ func WithTimeout(d time.Duration) JobOption {
 // under OverlapSkip, ticks that are due during a backoff are skipped. [Pause] does not stop the
 // retries. Until the run ends, the history shows its last error and the time of its next retry.
 //
+// A backoff frees the run's slot of [WithConcurrency], and the retry queues like a tick that is due
+// then. With both OverlapAllow and WithTimeout, the run fails once it has queued for its Grace.
+//
 // Shutdown ends a backoff immediately, and Remove after a second. The run then fails with the last
 // error. With [WithAttempts] it counts as interrupted instead, and the next attempt has its own
 // retries.

@@ -52,9 +52,6 @@ func (r *runner) start(j *job, g *claim.Grant, proceed <-chan bool) <-chan error
 	if g.Slot == nil && r.counted != nil {
 		g.Slot = r.counted.Occupy()
 	}
-	if g.Slot != nil {
-		j.newestRun.Store(g)
-	}
 	done := make(chan error, 1)
 	go func() {
 		if proceed == nil || <-proceed {
@@ -80,7 +77,7 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 	}
 	j.active.Add(1)
 	began := time.Now()
-	r.running.add(j.name, began)
+	entry := r.running.add(j.name, g)
 	event.Err = errGoexit // overwritten if the job returns or panics
 	defer func() {
 		var stack []byte
@@ -94,11 +91,11 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		event.Err = r.storeResult(ctx, j, g, event)
 		cancel(nil)
 		j.active.Add(-1)
-		r.running.remove(j.name, began)
+		r.running.remove(j.name, entry)
 		r.unlock(j.name, g.Lock)
 		r.logEnd(event, stack)
 		r.observer.ended(event)
-		j.releaseSlot(g)
+		g.Slot.Release()
 		g.AwaitResult() // the process may end as soon as Shutdown returns
 		if j.row != nil && j.isDeleted() {
 			j.row.source.Deleted(j.name) // the result has listed the job again
@@ -151,7 +148,7 @@ func (r *runner) discard(j *job, g *claim.Grant) {
 	r.log.Error("schedule: tick lost: gocron did not start the run", "job", j.name, "at", g.At)
 	g.RecordResult(script.OutcomeFail, r.clock.Now(), 0, errNotStarted)
 	r.unlock(j.name, g.Lock)
-	j.releaseSlot(g)
+	g.Slot.Release()
 	g.AwaitResult()
 	r.grants.leave()
 }

@@ -9,29 +9,40 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 )
 
-// runningJobs has the start times of the runs in progress by job name, including runs of removed
-// jobs.
+// runningJobs has the runs in progress by job name, including runs of removed jobs.
 type runningJobs struct {
 	mu   sync.Mutex // guards runs
-	runs map[string][]time.Time
+	runs map[string][]*runEntry
 }
 
-func (r *runningJobs) add(job string, began time.Time) {
+type runEntry struct {
+	began time.Time
+	lock  *redlock.Lock // the run lock, if the run has started in a slot
+}
+
+func (r *runningJobs) add(job string, g *claim.Grant) *runEntry {
+	entry := &runEntry{began: time.Now()}
+	if g.Slot != nil {
+		entry.lock = g.Lock
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.runs == nil {
-		r.runs = make(map[string][]time.Time)
+		r.runs = make(map[string][]*runEntry)
 	}
-	r.runs[job] = append(r.runs[job], began)
+	r.runs[job] = append(r.runs[job], entry)
+	return entry
 }
 
-func (r *runningJobs) remove(job string, began time.Time) {
+func (r *runningJobs) remove(job string, entry *runEntry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	i := slices.Index(r.runs[job], began)
+	i := slices.Index(r.runs[job], entry)
 	if r.runs[job] = slices.Delete(r.runs[job], i, i+1); len(r.runs[job]) == 0 {
 		delete(r.runs, job)
 	}
@@ -42,9 +53,23 @@ func (r *runningJobs) longest(job string) (time.Duration, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if runs := r.runs[job]; len(runs) > 0 {
-		return time.Since(runs[0]), true
+		return time.Since(runs[0].began), true
 	}
 	return 0, false
+}
+
+// heldLock returns the run lock of the job's newest run, or nil unless that run has started in a
+// slot and still holds the lock.
+func (r *runningJobs) heldLock(job string) (lock *redlock.Lock) {
+	r.mu.Lock()
+	if runs := r.runs[job]; len(runs) > 0 {
+		lock = runs[len(runs)-1].lock
+	}
+	r.mu.Unlock()
+	if lock == nil || lock.Remaining() <= 0 {
+		return nil
+	}
+	return lock
 }
 
 // names lists the jobs for an error message, and shortens a long list.

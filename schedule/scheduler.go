@@ -122,7 +122,8 @@ func (s *Scheduler) assemble(o options) {
 		hasStore: o.checkpoints != nil}
 	s.times = &timetable{life: s.life, clock: s.clock, location: o.location}
 	s.runner = &runner{clock: s.clock, log: s.log, tickLog: s.tickLog, observer: o.observer,
-		controls: s.controls, retrier: retrier{shutdown: s.life.ctx, clock: s.clock, log: s.log}}
+		controls: s.controls,
+		retrier:  retrier{shutdown: s.life.ctx, clock: s.clock, log: s.log, slots: s.slots}}
 	s.runner.ctx, s.runner.cancel = context.WithCancelCause(context.Background())
 	if gocronx.Limit(o.gocron) > 0 {
 		s.runner.counted = s.slots

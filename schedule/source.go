@@ -48,10 +48,13 @@ type Source func(ctx context.Context, names ...string) ([]Job, error)
 
 // Refresh makes all replicas load their [Source] now. Call it after you have committed a new or
 // changed row. Without it, new times take effect at the next load. It needs only a client, not a
-// Scheduler. Loads are at least a second apart, so many calls cost no more than a few.
+// Scheduler.
 //
-// Refresh does not wait for the loads. They start within about a second, or within ten if the
-// nodes' ACL forbids Pub/Sub. It blocks for two round trips to the nodes, or until ctx ends. The
+// The loads start within about a second, or within ten if the nodes' ACL forbids Pub/Sub. Frequent
+// calls share loads: after a few, the pause between loads grows to 5 s, or to ten times as long as
+// a load takes, but never beyond the interval of WithSource.
+//
+// Refresh does not wait for the loads. It blocks for two round trips, or until ctx ends. The
 // error matches redlock.ErrInvalid, redlock.ErrNoQuorum, redlock.ErrClosed, or the error of ctx.
 // Logging it is enough, because the next load finds the change.
 func Refresh(ctx context.Context, c *redlock.Client) error {

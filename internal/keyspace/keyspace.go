@@ -36,6 +36,10 @@ const (
 // Roster is the hash that lists the replicas with a Scheduler. It starts with Hash, as Control does.
 const Roster = Hash + Reserved + "roster"
 
+// Reservation is the prefix of a short lock on a job, held by a replica that has a slot for its
+// tick. It starts with Hash, as Control does.
+const Reservation = Hash + Reserved + "slot:"
+
 // Names that probes use. Nothing is ever stored under them.
 const (
 	TimeProbe  = Reserved + "time"     // reads the node's clock

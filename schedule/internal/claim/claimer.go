@@ -36,6 +36,7 @@ type Claimer struct {
 	Rank          *roster.Job       // this replica's rank among its peers; may be nil
 
 	peers peers
+	place place
 }
 
 // A result is the result of one try to claim a tick.

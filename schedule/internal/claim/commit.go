@@ -47,6 +47,10 @@ func (c *Claimer) startOnTime(
 		defer out.Free()
 		return c.commitPaused(ctx, t, out, ttl)
 	}
+	if t.OwnRun != nil {
+		defer out.Free()
+		return c.yieldToOwnRun(ctx, t, out, ttl)
+	}
 	r := c.start(ctx, t, out, ttl, true)
 	if r.grant != nil && r.grant.Lock != nil {
 		out.FreeSoon() // other replicas find the tick record and do not need the claim lock
@@ -65,6 +69,20 @@ func (c *Claimer) commitPaused(
 	}
 	newGrant(t, out).recordPaused()
 	return result{err: c.takenError(t, out.Token, script.StatePause), final: true}
+}
+
+// commitSkipped commits a tick as skipped. held says which replica has the run lock.
+func (c *Claimer) commitSkipped(
+	ctx context.Context, t Tick, out quorum.Outcome, ttl time.Duration, held error,
+) result {
+	if err := c.commit(ctx, t, out, ttl, script.StateSkip); err != nil {
+		return result{err: err}
+	}
+	// The commit reaches only the nodes that granted the claim, which may be a bare majority.
+	// The result goes to all nodes.
+	newGrant(t, out).RecordResult(script.OutcomeSkip, t.At.UTC(), 0, nil)
+	return result{final: true, err: &Error{Kind: ErrTickOverlap, Job: c.Job, At: t.At,
+		Detail: OverlapDetail, Cause: held}}
 }
 
 // start starts an attempt of a scheduled tick. The caller holds the claim lock.
@@ -100,14 +118,7 @@ func (c *Claimer) commitThenLock(
 		g.Lock = lock
 		return result{grant: g}
 	case overlaps && onTime:
-		if err := c.commit(ctx, t, out, ttl, script.StateSkip); err != nil {
-			return result{err: err}
-		}
-		// The commit reaches only the nodes that granted the claim, which may be a bare majority.
-		// The result goes to all nodes.
-		newGrant(t, out).RecordResult(script.OutcomeSkip, t.At.UTC(), 0, nil)
-		return result{final: true, err: &Error{Kind: ErrTickOverlap, Job: c.Job, At: t.At,
-			Detail: OverlapDetail, Cause: err}}
+		return c.commitSkipped(ctx, t, out, ttl, err)
 	}
 	c.Abandoned.add(out.Token, t) // the tick is committed, so only this replica can retry it
 	return c.notStarted(t, err)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -25,17 +27,24 @@ const (
 
 // AwaitSlot blocks until the pool grants t a slot, which the caller must release. It fails if
 // another replica has taken the tick, the tick's time is up, or ctx ends. It writes nothing to the
-// nodes. place is as in slots.Request.
+// nodes. With last, t goes behind all ticks that become due within its Grace.
 func (c *Claimer) AwaitSlot(
-	ctx context.Context, pool *slots.Pool, t Tick, place time.Time,
+	ctx context.Context, pool *slots.Pool, t Tick, last bool,
 ) (*slots.Slot, error) {
 	wait, stop := context.WithTimeout(ctx, t.TimeLeft(c.Now()))
 	defer stop()
+	place := c.place.enter(t.At)
+	if last {
+		place = t.At.Add(t.Grace)
+	}
 	slot := pool.Request(slots.Request{Job: c.Job, At: t.At, Place: place, Ready: stop})
 	for !slot.Granted() && c.sleep(wait, checkDelay(t.TimeLeft(c.Now()), pool.Waiting())) {
 		if err := c.checkTaken(wait, t); err != nil {
 			slot.Release()
 			return nil, err
+		}
+		if !last && c.place.needsHistory() {
+			slot.MoveUp(c.place.enter(c.firstMissed(wait, t)))
 		}
 	}
 	if ctx.Err() == nil && slot.Granted() {
@@ -60,6 +69,53 @@ func checkDelay(timeLeft time.Duration, waiting int) time.Duration {
 func (c *Claimer) checkTaken(ctx context.Context, t Tick) error {
 	return c.sightingError(t,
 		roster.Peek(ctx, c.Access.Engine, []quorum.TickID{{Job: c.Job, At: t.ID()}})[0])
+}
+
+const (
+	// ownerOnly is how long after its scheduled time only its owner is likely to try a tick.
+	ownerOnly = 50 * time.Millisecond
+	// ReservationTTL is how long a reservation lasts at most.
+	ReservationTTL = time.Second
+)
+
+// ErrReserved means that another replica has a slot for the tick, and is about to claim it.
+var ErrReserved = errors.New("schedule: another replica has a slot for the tick")
+
+// Reserve keeps replicas that have queued the same tick from all preparing its claim. The error
+// matches ErrTickTaken or ErrReserved; without one, call free after the claim. A reservation is
+// only a hint, so Reserve also succeeds if the nodes fail, or if t has no time for a further try.
+func (c *Claimer) Reserve(ctx context.Context, t Tick) (free func(), err error) {
+	if !c.Rank.HasPeers() || c.Now().Sub(t.At) < ownerOnly {
+		return func() {}, nil
+	}
+	if err := c.checkTaken(ctx, t); err != nil || t.TimeLeft(c.Now()) < 4*ReservationTTL {
+		return func() {}, err
+	}
+	ttl := min(ReservationTTL, c.Access.MaxTTL)
+	out := c.Access.Engine.Acquire(ctx, quorum.Claim{Name: keyspace.Reservation + c.Job,
+		Token: vote.NewToken(c.Access.Identity), TTL: ttl, Deadline: time.Now().Add(ttl / 2)})
+	if out.Verdict == vote.Held || out.Verdict == vote.Split {
+		return nil, ErrReserved
+	}
+	return out.Free, nil
+}
+
+// ErrRunEnded ends the claim of a tick whose OwnRun has ended. The tick now needs a slot.
+var ErrRunEnded = errors.New("schedule: the previous run has ended")
+
+// yieldToOwnRun skips a tick that has met t.OwnRun, or lets it wait. It never starts a run. The
+// caller holds the claim lock.
+func (c *Claimer) yieldToOwnRun(
+	ctx context.Context, t Tick, out quorum.Outcome, ttl time.Duration,
+) result {
+	held := c.takenError(t, out.Token, script.StateSkip).Cause
+	switch {
+	case t.OwnRun.Remaining() <= 0:
+		return result{final: true, err: ErrRunEnded}
+	case c.WaitForRun:
+		return result{final: true, err: &Error{Kind: ErrTickWaits, Job: c.Job, At: t.At, Cause: held}}
+	}
+	return c.commitSkipped(ctx, t, out, ttl, held)
 }
 
 // blocksSlot reports whether a claim should end although its tick has time left, because it keeps

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/quorum/vote"
+	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
@@ -35,6 +36,10 @@ type Tick struct {
 	Recorder *Recorder     // stores the run result
 	Trusted  vote.Set      // nodes whose data for the tick counts, even if they have restarted since
 	InSlot   bool          // the claim holds a slot, so it ends early if the tick stays undecided
+
+	// OwnRun, if not nil, is the run lock of a run of the job on this replica. The claim then needs
+	// no slot, because it never returns a Grant; see ErrRunEnded.
+	OwnRun *redlock.Lock
 
 	// Retry describes the next attempt of an interrupted tick. It is zero for a first attempt.
 	Retry ledger.NextAttempt

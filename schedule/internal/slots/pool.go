@@ -19,11 +19,12 @@ const defaultSize = 8
 type Pool struct {
 	limit int
 
-	mu       sync.Mutex // guards the fields below, and the state of each Slot
-	inUse    int
-	requests uint64 // so far
-	queue    queue
-	byJob    map[string][]*Slot // the queue by job
+	mu        sync.Mutex // guards the fields below, and the state of each Slot
+	inUse     int
+	gathering bool   // see Gather
+	requests  uint64 // so far
+	queue     queue
+	byJob     map[string][]*Slot // the queue by job
 }
 
 // New returns a Pool. limit is the user's limit on concurrent runs, or 0 if there is none.
@@ -79,7 +80,7 @@ func (p *Pool) Occupy() *Slot {
 	return s
 }
 
-func (p *Pool) hasFree() bool { return p.inUse < p.Size() }
+func (p *Pool) hasFree() bool { return !p.gathering && p.inUse < p.Size() }
 
 func (p *Pool) grant(s *Slot) { p.inUse, s.holders = p.inUse+1, 1 }
 
@@ -126,11 +127,46 @@ func (s *Slot) Release() {
 	if s.holders--; s.holders == 0 {
 		p.inUse--
 	}
-	if len(p.queue) > 0 && p.hasFree() {
+	p.serve()
+}
+
+// serve grants the free slots to the front of the queue.
+func (p *Pool) serve() {
+	for len(p.queue) > 0 && p.hasFree() {
 		next := p.queue[0]
 		p.dequeue(next)
 		p.grant(next)
 		next.request.Ready()
+	}
+}
+
+// gatherTime is how long Gather lasts.
+const gatherTime = 50 * time.Millisecond
+
+// Gather keeps the free slots for a moment. Ticks that return together after a failure then get
+// them by their places, and not in the order of their arrival.
+func (p *Pool) Gather() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.hasFree() {
+		return
+	}
+	p.gathering = true
+	time.AfterFunc(gatherTime, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.gathering = false
+		p.serve()
+	})
+}
+
+// MoveUp gives a queued Slot an earlier place.
+func (s *Slot) MoveUp(place time.Time) {
+	s.pool.mu.Lock()
+	defer s.pool.mu.Unlock()
+	if s.index >= 0 && place.Before(s.request.Place) {
+		s.request.Place = place
+		heap.Fix(&s.pool.queue, s.index)
 	}
 }
 

@@ -73,15 +73,20 @@ func (f *Follower[R]) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { f.serveLookups(ctx) })
-	for ctx.Err() == nil {
-		wait := f.config.Every
+	var pace pacer
+	for refreshed := false; ctx.Err() == nil; {
+		began, wait, pause := time.Now(), f.config.Every, loadPause
 		if err := f.Load(ctx); err != nil {
 			wait = min(wait, retryInterval)
+		} else if refreshed {
+			pause = pace.pause(time.Now(), time.Since(began), wait)
 		}
-		claim.Sleep(ctx, loadPause)
-		if wait > loadPause {
-			f.refresh.await(ctx, time.After(wait-loadPause))
+		regular := time.Now().Add(wait)
+		claim.Sleep(ctx, pause)
+		if wait > pause {
+			f.refresh.await(ctx, time.After(wait-pause))
 		}
+		refreshed = time.Now().Before(regular)
 	}
 }
 
