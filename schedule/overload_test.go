@@ -207,3 +207,27 @@ func TestFrequentRefreshesShareLoads(t *testing.T) {
 		})
 	}
 }
+
+// The tick of minute 2 meets the job's own run, which ends at 2:00.5. Its slot goes to "other0".
+func TestTickBehindItsOwnRunStartsOnlyInASlot(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		overlap Overlap
+		lookup  time.Duration
+	}{
+		"the run ends during the lookup": {OverlapSkip, second},
+		"the tick waits for the run":     {OverlapWait, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				d := newDatabase(f)
+				d.putRows("job", 1, "1,2 * * * *", time.Minute+second/2, WithOverlap(c.overlap))
+				d.putRows("other", 1, "2 * * * *", time.Minute)
+				d.start(WithConcurrency(1))
+				f.wantStarts(1, "job0")
+				d.fail(func() error { time.Sleep(c.lookup); return nil })
+				f.wantStarts(2, "other0", "job0")
+			})
+		})
+	}
+}
