@@ -134,7 +134,7 @@ func (c tickCheck) recoveryDeadline(
 // failLate records that a replica let a deadline pass.
 func (c tickCheck) failLate(what string, t *registration, deadline time.Time) {
 	if c.majorityRestarted(c.at, deadline) {
-		c.counts.reason("excused: late, most nodes restarted before the deadline")
+		c.counts.excuse(lateAfterRestart)
 		return
 	}
 	c.failAround(c.id, deadline, "%s by %s, although %s had the job", what,

@@ -59,9 +59,9 @@ func (c *checker) checkCancel(a *action) {
 		case !notRunning && a.outcome != succeeded, r.ended.Sub(a.returned) <= syncTime:
 		case r.by.polls.Load() && r.ended.Sub(a.returned) <= 2*syncTime &&
 			c.droppedAnyCommit(a.called, a.returned.Add(syncTime)):
-			c.counts.reason("excused: Cancel was late, broken connections may have failed a poll")
+			c.counts.excuse(cancelLate)
 		case c.hasTokenFromAfterDataLoss(r, a.returned):
-			c.counts.reason("excused: Cancel missed a run of a fast clock, whose record a node lost")
+			c.counts.excuse(cancelMissed)
 		default:
 			c.failAround(idOf(r.Tick), a.called, "continued after %v", a)
 		}

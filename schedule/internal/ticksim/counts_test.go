@@ -23,6 +23,7 @@ type counts struct {
 
 	mu      sync.Mutex // guards the fields below
 	reasons map[string]int
+	excuses map[string]int         // by excuse.what
 	actions map[string]actionCount // by operation and outcome
 }
 
@@ -53,6 +54,17 @@ func (c *counts) reason(why string) {
 		c.reasons = make(map[string]int)
 	}
 	c.reasons[why]++
+}
+
+// excuse counts one use of an excuse.
+func (c *counts) excuse(e *excuse) {
+	c.reason("excused: " + e.what)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.excuses == nil {
+		c.excuses = make(map[string]int)
+	}
+	c.excuses[e.what]++
 }
 
 // missedShare returns the share of due ticks that did not run, excluding ticks during outages.

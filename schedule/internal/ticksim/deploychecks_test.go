@@ -119,7 +119,7 @@ func (c tickCheck) checkReports() {
 	case slices.Contains(h.reports, "miss") && len(h.runs) > 0:
 		c.fail("was reported as missed, but ran")
 	case (len(h.reports) > 1 || healthy) && c.majorityRestarted(c.at, h.reportedAt):
-		c.counts.reason("excused: reported twice, or despite a run, after most nodes restarted")
+		c.counts.excuse(wrongReport)
 	case len(h.reports) > 1:
 		c.fail("was reported twice")
 	case healthy:
@@ -151,26 +151,26 @@ func (c tickCheck) checkOutcome() {
 		return
 	}
 	why := c.excuse()
-	if why == "" {
+	if why == nil {
 		c.counts.unreported.Add(1)
 		c.fail("was missed but not reported")
 		return
 	}
 	c.counts.excused.Add(1)
-	c.counts.reason("excused: unreported, " + why)
+	c.counts.excuse(why)
 }
 
-// excuse returns why no replica was required to report the tick, or "" if a report was required.
-func (c tickCheck) excuse() string {
+// excuse returns why no replica was required to report the tick, or nil if a report was required.
+func (c tickCheck) excuse() *excuse {
 	if c.h.hasState(script.StateRun) {
-		return "a run without a result under OverlapAllow or WithHistory(0)"
+		return noResultPromised
 	}
 	if len(c.h.commits) == 0 && len(c.possiblePauses(c.id.job, c.at, c.at.Add(maxNodeSkew))) > 0 {
-		return "due during a call of Pause or Resume, or after one with an unknown outcome"
+		return possiblyPaused
 	}
-	why := "no replica had the job with this schedule for long enough"
+	why := jobGone
 	if c.sourced && !c.table.current(c.id.job).isDue(c.at) {
-		why = "its row lost the time before a report was due"
+		why = rowLostTime
 	}
 	for _, t := range c.registrations {
 		if !c.wasDue(t.job) {
@@ -187,13 +187,13 @@ func (c tickCheck) excuse() string {
 		hadIt := t.from.Before(c.at.Add(-time.Second))
 		switch {
 		case c.reporterWasLost(c.h, c.restarted(c.at, deadline)):
-			return "the replica that committed the tick was gone before reporting it"
+			return reporterGone
 		case c.majorityRestarted(c.at, deadline):
-			return "most nodes restarted before the tick could be reported"
+			return restartBeforeReport
 		case !hadIt && !c.reachesBack(t) && !c.wasStored(t.job.every, c.at, deadline):
-			why = "due before the nodes had stored this schedule"
+			why = scheduleNotStored
 		default:
-			return ""
+			return nil
 		}
 	}
 	return why

@@ -54,7 +54,9 @@
 //   - A healthy replica that has read a row claims its ticks on time.
 //   - An earlier answer of the table does not undo a later one.
 //
-// Exceptions that docs/guarantees.md allows are counted as "excused", by reason.
+// A checker accepts a deviation only with an excuse from excuses_test.go, which quotes
+// docs/guarantees.md. testdata has each test's usual share of each excuse, and a run fails if a
+// share doubles. QUORUMLOCK_TICK_RECORD=1 stores the shares of a run instead.
 //
 // By default these tests simulate 90 minutes around the clock change, with 10 seeds, or with 2 in
 // TestOperator and TestTable. "make soak SUITE=simulation" uses 200 seeds, with whole days in

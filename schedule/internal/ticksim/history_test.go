@@ -103,11 +103,11 @@ func (c *checker) checkEntry(r schedule.TickRecord, readAt time.Time) {
 		case replacedBy == nil:
 			return
 		case c.lostRequest(replacedBy, readAt):
-			c.counts.reason("excused: a history showed the status from before a rerun, after a restart")
+			c.counts.excuse(oldStatus)
 			return
 		case len(replacedBy.runs) == 0 && (during(c.nodeFaults, readAt, time.Now()) ||
 			replacedBy != h.requests[len(h.requests)-1]): // a later commit has overwritten some records
-			c.counts.reason("excused: a history omitted a rerun that never started")
+			c.counts.excuse(rerunOmitted)
 			return
 		}
 		if replacedBy == nil && log != h && c.hasBegun(log) &&

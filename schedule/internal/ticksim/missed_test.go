@@ -9,13 +9,17 @@ import (
 // checkMissed determines why a tick did not run. A cause that the design does not allow is an
 // error.
 func (c *checker) checkMissed(id tickID) {
-	why, expected := c.explainMissed(id)
-	c.counts.reason(why)
+	why, violation := c.explainMissed(id)
 	if at := time.UnixMilli(id.at); c.inOutage(at.Add(-3*time.Minute), at) { // or during catch-up
 		c.counts.missedInOutage.Add(1)
 	}
-	if c.faultFree || !expected {
-		c.failAround(id, id.time(), "did not run (%s)", why)
+	switch {
+	case why == nil:
+		c.failAround(id, id.time(), "did not run (%s)", violation)
+	case c.faultFree:
+		c.failAround(id, id.time(), "did not run without any fault (%s)", why.what)
+	default:
+		c.counts.excuse(why)
 	}
 }
 
@@ -25,7 +29,7 @@ const leftForCatchUp = "left for a catch-up run"
 // grace is the default Grace of the simulated jobs.
 const grace = 30 * time.Second
 
-func (c *checker) explainMissed(id tickID) (reason string, expected bool) {
+func (c *checker) explainMissed(id tickID) (why *excuse, violation string) {
 	h := c.logOf(id)
 	at := time.UnixMilli(id.at)
 	partial := false
@@ -34,10 +38,10 @@ func (c *checker) explainMissed(id tickID) (reason string, expected bool) {
 			continue
 		}
 		if c.waiting { // see checkWaiting
-			return replacedWhileWaiting, true
+			return replacedWhileWaiting, ""
 		}
-		if what := c.faultOfEarlierWinner(h, m.owner); what != "" {
-			return "winner failed after its commit (" + what + "), and skipped later", true
+		if c.faultOfEarlierWinner(h, m.owner) != "" {
+			return winnerFailed, ""
 		}
 		return c.explainSkip(id, h)
 	}
@@ -51,31 +55,29 @@ func (c *checker) explainMissed(id tickID) (reason string, expected bool) {
 		case !h.onMajority(m, len(c.nodes)):
 			partial = true
 		case what == "":
-			return "committed by a healthy replica", false
+			return nil, "committed by a healthy replica"
 		default:
-			return "winner failed after its commit (" + what + ")", true
+			return winnerFailed, ""
 		}
 	}
 	failing := during(c.nodeFaults, at.Add(-maxSkew), at.Add(grace))
 	switch {
 	case c.inOutage(at, at.Add(grace)):
-		return "no replica reached the nodes", true
+		return nodesUnreachable, ""
 	case c.certainPause(id.job, at, at) != nil, h.hasState(statePause): // see checkPauseObeyed
-		return "paused, but reported: no majority recorded the tick as paused", true
+		return pauseUnrecorded, ""
 	case c.operated && !c.hadHealthyReplica(at): // this scenario has only three replicas
-		return "no replica was healthy until Grace ended", true
+		return noHealthyReplica, ""
 	case h.reasons[leftForCatchUp] > 0: // checkReported checks that it was beyond WithCatchUp
-		return "due during a manual run or a rerun, and then beyond catch-up", true
+		return metRequest, ""
 	case c.waiting && c.majorityRestarted(at, c.reportDeadline(at, h)):
-		return "most nodes restarted while the tick may have waited", true
-	case c.waiting && c.hasPartialCommitAmongFailingNodes(h):
-		return "undecided after waiting: a partial commit, and nodes failing", true
-	case partial && failing:
-		return "undecided within Grace: a partial commit, and nodes failing", true
+		return restartWhileWaiting, ""
+	case partial && failing, c.waiting && c.hasPartialCommitAmongFailingNodes(h):
+		return partialCommit, ""
 	case failing && len(h.reasons) > 0:
-		return "undecided within Grace: nodes failing", true
+		return nodesFailing, ""
 	}
-	return "unknown cause", false
+	return nil, "unknown cause"
 }
 
 // hasPartialCommitAmongFailingNodes reports whether a commit reached only a minority, and nodes
@@ -115,35 +117,35 @@ func (c *checker) faultOfEarlierWinner(h *tickLog, skippedBy string) string {
 }
 
 // explainSkip returns why a tick was skipped, based on which process held the run lock.
-func (c *checker) explainSkip(id tickID, h *tickLog) (reason string, expected bool) {
+func (c *checker) explainSkip(id tickID, h *tickLog) (why *excuse, violation string) {
 	name := vote.Identity(h.holder)
 	p := c.processes[name]
 	if p == nil {
-		return "skipped, but no run lock was held", false
+		return nil, "skipped, but no run lock was held"
 	}
 	at := time.UnixMilli(id.at)
 	for _, run := range c.record.Runs(id.job) {
 		inProgress := run.Replica == name && run.Began.Before(at.Add(grace)) &&
 			(run.Ended.IsZero() || run.Ended.After(at.Add(-maxSkew)))
 		if inProgress && p.faultDuring(run.Began, at.Add(grace)) == "" {
-			return "skipped: a run was in progress", true
+			return metRun, ""
 		} else if inProgress {
-			return "skipped: run lock of a faulty replica's run", true
+			return metFaultyRun, ""
 		}
 	}
 	if c.committedBefore(name, id) && p.faultDuring(at.Add(-maxRunLockTTL), at.Add(grace)) != "" {
-		return "skipped: run lock of a faulty replica whose run had not started", true
+		return metFaultyRun, ""
 	}
 	for _, claimed := range c.requestClaims[lockRequest{id.job, name}] {
 		age := at.Sub(claimed)
 		if age.Abs() < claimTime || age > -grace && age < maxRunLockTTL &&
 			p.faultDuring(claimed, at.Add(grace)) != "" {
-			return "skipped: run lock of a request whose run had not started", true
+			return metRequestLock, ""
 		}
 	}
 	// This cannot happen, because the commit of a tick comes before the run lock.
-	return "skipped: run lock of a replica that never committed (" +
-		p.faultDuring(at.Add(-time.Minute), at.Add(grace)) + ")", false
+	return nil, "skipped: run lock of a replica that never committed (" +
+		p.faultDuring(at.Add(-time.Minute), at.Add(grace)) + ")"
 }
 
 // maxRunLockTTL is longer than a run lock can last without renewal.

@@ -103,7 +103,7 @@ func (c *checker) checkEventInPause(id tickID, pause *action, event time.Time, w
 		}
 	}
 	if replaced {
-		c.counts.reason("excused: a paused tick " + what + " after a later pause replaced its pause")
+		c.counts.excuse(pauseReplaced)
 		return
 	}
 	c.failOrExcusePause(id, event, what+" although it was due during a pause")
@@ -113,7 +113,7 @@ func (c *checker) checkEventInPause(id tickID, pause *action, event time.Time, w
 // unless the nodes lost the newer record while no replica could restore it.
 func (c *checker) failOrExcusePause(id tickID, event time.Time, what string) {
 	if c.lostPauseRecord(id.job, id.time(), event) {
-		c.counts.reason("excused: a tick " + what + "; nodes lost data while no replica was up")
+		c.counts.excuse(pauseLost)
 		return
 	}
 	c.failAround(id, event, "%s", what)
@@ -164,8 +164,7 @@ func (c *checker) checkPauseRecord(job string, readAt time.Time, got schedule.Pa
 		c.failAround(id, now, "has a pause that names an earlier version: %+v", got)
 	case ok:
 	case c.lostPauseRecord(job, readAt, now):
-		c.counts.reason("excused: a history had an outdated pause; nodes lost data while no replica" +
-			" was up")
+		c.counts.excuse(pauseLost)
 	default:
 		c.failAround(id, now, "has the wrong pause in its history: %+v", got)
 	}

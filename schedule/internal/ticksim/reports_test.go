@@ -104,7 +104,7 @@ func (c *checker) checkReported(j jobConfig, id tickID) {
 	case h.reports[0] == "miss" && j.attempts > 1 && !c.isBeyondCatchUp(j, id, h):
 		c.Errorf("%v was reported as missed instead of being caught up: %v", id, h)
 	case dataLost && (len(h.reports) > 1 || h.completed()):
-		c.counts.reason("excused: reported twice, or despite a run, after most nodes restarted")
+		c.counts.excuse(wrongReport)
 	case len(h.reports) > 1:
 		c.Errorf("%v was reported twice: %v", id, h)
 	case slices.ContainsFunc(h.runs, func(r *attempt) bool { return r.complete && !r.hadFault() }):
@@ -135,9 +135,9 @@ func (c *checker) checkUnresolved(id tickID, h *tickLog) {
 	restarted := c.restarted(at, c.reportDeadline(at, h))
 	switch {
 	case c.reporterWasLost(h, restarted):
-		c.counts.reason("excused: unreported, the committing replica was gone before reporting")
+		c.counts.excuse(reporterGone)
 	case bits.OnesCount64(restarted) >= c.majority():
-		c.counts.reason("excused: unreported, most nodes restarted before the report")
+		c.counts.excuse(restartBeforeReport)
 	default:
 		c.counts.unreported.Add(1)
 		c.failAround(id, at, "was lost but not reported (nodes restarted: %b)", restarted)

@@ -127,7 +127,7 @@ func (c *checker) checkRerunWasNeeded(a *action, rerun *tickLog) {
 		if !c.majorityRestarted(log.firstCommit, a.returned) {
 			c.failAround(id, a.called, "was rerun after it had succeeded")
 		} else {
-			c.counts.reason("excused: rerun after a success whose result was lost in a restart")
+			c.counts.excuse(rerunOfSuccess)
 		}
 	}
 }
@@ -150,9 +150,9 @@ func (c *checker) checkBegun(a *action) {
 			c.failAround(id, a.called, "ran with another attempt than %v returned: %+v", a, a.tick)
 		}
 	case p.faultDuring(from, to) != "":
-		c.counts.reason("excused: a request was committed, but its replica failed before the run")
+		c.counts.excuse(requestLost)
 	case during(c.nodeFaults, from, to):
-		c.counts.reason("excused: a request was committed, but its replica missed a node's reply")
+		c.counts.excuse(requestCutOff)
 	default:
 		c.failAround(id, a.called, "did not run after %v", a)
 	}
@@ -174,7 +174,7 @@ func (c *checker) checkRequestReports(id tickID, h *tickLog) {
 		case slices.Contains(log.reports, "miss"):
 			c.failAround(id, log.reportedAt, "was reported as missed after a request")
 		case wrong && c.majorityRestarted(id.time(), log.reportedAt):
-			c.counts.reason("excused: reported twice, or despite a run, after most nodes restarted")
+			c.counts.excuse(wrongReport)
 		case wrong:
 			c.failAround(id, log.reportedAt, "was reported twice, or despite a healthy requested run")
 		}

@@ -182,8 +182,11 @@ func (c tickCheck) checkClaimedOnTime() {
 	}
 	for _, t := range c.registrations {
 		waits := c.table.obstacles(t.by, true)
+		if t.job.overlap == schedule.OverlapWait {
+			waits = append(waits, c.obstaclesToLateRuns()...)
+		}
 		end, ok := c.healthyFor(t, c.at.Add(-time.Second), actWithin+time.Second, waits...)
-		if ok && end.Equal(by) && t.job.isDue(c.at) && t.job.overlap != schedule.OverlapWait {
+		if ok && end.Equal(by) && t.job.isDue(c.at) {
 			c.fail("was not claimed on time, although " + t.by.name + " had its row")
 			return
 		}
@@ -212,7 +215,7 @@ func (c tickCheck) checkRowHadTime() {
 			}
 		}
 		if !hadTime && gotItBack {
-			c.counts.reason("excused: a row got its time back, without Since or unseen by the replica")
+			c.counts.excuse(rowGotTimeBack)
 		} else if !hadTime {
 			c.fail(what + " at " + when.UTC().Format(clockTime) + ", but its row did not have that time")
 		}

@@ -178,6 +178,7 @@ func simulateAll(t *testing.T, scenarios []*scenario) *counts {
 	}
 	workers.Wait()
 	t.Logf("%v\n%v", time.Since(began).Round(time.Millisecond), &got)
+	checkShares(t, shares{Due: got.due.Load(), Excused: got.excuses})
 	return &got
 }
 

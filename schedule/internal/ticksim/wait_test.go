@@ -24,15 +24,12 @@ func TestWaiting(t *testing.T) {
 		scenarios = append(scenarios, sc)
 	}
 	got := simulateAll(t, scenarios)
-	if got.reasons[startedAtOnce] == 0 || got.reasons[replacedWhileWaiting] == 0 {
+	if got.reasons[startedAtOnce] == 0 || got.excuses[replacedWhileWaiting.what] == 0 {
 		t.Error("want waiting ticks that started at once, and others that were skipped")
 	}
 }
 
-const (
-	startedAtOnce        = "waited for a run, and started when it ended"
-	replacedWhileWaiting = "skipped: it waited for a run until the next tick was due"
-)
+const startedAtOnce = "waited for a run, and started when it ended"
 
 // withWaiting gives the frequent jobs OverlapWait and longer runs, if the scenario has that.
 func (sc *scenario) withWaiting(jobs []jobConfig) []jobConfig {

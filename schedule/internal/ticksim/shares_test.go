@@ -1,0 +1,103 @@
+package ticksim
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// shares says how often the simulations of one test used each excuse.
+type shares struct {
+	Due     int64          // ticks
+	Excused map[string]int // by excuse.what
+}
+
+// checkShares compares the shares of a test with those in testdata, or records them there.
+func checkShares(t *testing.T, got shares) {
+	t.Helper()
+	if len(got.Excused) == 0 {
+		return
+	}
+	file := filepath.Join("testdata", t.Name()+".json")
+	if os.Getenv("QUORUMLOCK_TICK_RECORD") != "" {
+		text, _ := json.MarshalIndent(got, "", "\t")
+		if err := os.WriteFile(file, append(text, '\n'), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, violation := range got.beyond(readShares(t, file)) {
+		t.Error(violation)
+	}
+}
+
+func readShares(t *testing.T, file string) (s shares) {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err == nil {
+		err = json.Unmarshal(text, &s)
+	}
+	if err != nil || s.Due == 0 {
+		t.Fatalf("no shares in %s (%v): run many seeds with QUORUMLOCK_TICK_RECORD=1", file, err)
+	}
+	return s
+}
+
+// beyond describes the excuses whose share has doubled, unless chance explains that in this run or
+// in the usual one.
+func (s shares) beyond(usual shares) (violations []string) {
+	scale := float64(s.Due) / float64(usual.Due)
+	for what, n := range s.Excused {
+		before := float64(usual.Excused[what])
+		limit := max(2*before*scale, byChance(before*scale), byChance(before)*scale)
+		if float64(n) >= limit {
+			violations = append(violations, fmt.Sprintf("%q was excused %d times in %d ticks,"+
+				" want about %.0f and fewer than %.0f", what, n, s.Due, before*scale, limit))
+		}
+	}
+	return violations
+}
+
+// byChance returns how large a count can get that is usually n. The margin is wide, because one
+// fault can cost many ticks. It is below n from about 100 on.
+func byChance(n float64) float64 { return n + 8*math.Sqrt(n) + 20 }
+
+func TestADoubledShareFails(t *testing.T) {
+	t.Parallel()
+	usual := shares{Due: 10_000, Excused: map[string]int{"frequent": 200}}
+	for _, c := range []struct {
+		what  string
+		n     int
+		due   int64
+		fails bool
+	}{
+		{"frequent", 4000, 100_000, true},
+		{"frequent", 3900, 100_000, false},
+		{"frequent", 10, 100, false},
+		{"frequent", 50, 100, true},
+		{"new", 5, 10_000, false},
+		{"new", 25, 10_000, true},
+	} {
+		got := shares{Due: c.due, Excused: map[string]int{c.what: c.n}}.beyond(usual)
+		if (got != nil) != c.fails {
+			t.Errorf("%+v: got the violations %q", c, got)
+		}
+	}
+}
+
+func TestEachExcuseCitesTheGuarantees(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../../docs/guarantees.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := strings.Join(strings.Fields(string(page)), " ")
+	for _, e := range allExcuses {
+		if n := strings.Count(text, e.cites); n != 1 {
+			t.Errorf("%q cites %q, which docs/guarantees.md says %d times, want once", e.what, e.cites, n)
+		}
+	}
+}
