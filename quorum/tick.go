@@ -38,12 +38,12 @@ func (a *attempt) readOf(
 	if got.Err != nil || reply.Letter == 0 {
 		return vote.Read{}
 	}
-	sinceMs := reply.Since.Milliseconds()
+	sinceMs := max(reply.Since.Milliseconds(), info.GoneUpTo)
 	return vote.Read{
 		Answered: true,
 		Granted:  cast.Kind == vote.Granted,
 		// Since is 0 if the restart guard is off. The age of the dataset is then ignored.
-		Knows: (reply.Since == 0 || sinceMs < a.tick.at) && info.PrunedUpTo < a.tick.at,
+		Knows: (sinceMs == 0 || sinceMs < a.tick.at) && info.PrunedUpTo < a.tick.at,
 		Owner: info.Record.Owner,
 		State: info.Record.State,
 		Time:  reply.Time.Milliseconds(),

@@ -66,6 +66,31 @@ func TestATickIsCommittedOnceAndReadByTheNext(t *testing.T) {
 	})
 }
 
+func TestEvictedRecordProvesNothing(t *testing.T) {
+	withEngine(t, 1, func(f *fixture) {
+		f.nodes[0].SetHash("ql:node", map[string]string{"since": "1"}, 0)
+		at := time.Now()
+		first := f.claim(at)
+		if !f.commit(first, at) {
+			t.Fatal("the first commit failed")
+		}
+		f.release(first.Hold)
+		f.nodes[0].Delete("ql:h:" + job)
+		second := f.claim(at)
+		if got := verdict(second); got != vote.TickUndecided {
+			t.Errorf("got the verdict %v, want undecided", got)
+		}
+		read, _ := f.Jobs().ReadJob(context.Background(), "j")
+		if got := read.Tick(at.UnixMilli(), second.Voters)[0]; !got.Forgot {
+			t.Errorf("got %+v, want lost data", got)
+		}
+		if f.commit(second, at) {
+			t.Error("the tick was committed again")
+		}
+		f.release(second.Hold)
+	})
+}
+
 func TestAnAcknowledgementAfterTheClaimsValidityDoesNotCount(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		at := time.Now()

@@ -4,7 +4,7 @@ import "slices"
 
 // All lists every mutant. The tables are grouped by the code that their mutants change.
 var All = slices.Concat(voteMutants, quorumMutants, memberMutants, ledgerMutants, nodeMutants,
-	scriptMutants, redlockMutants, specMutants, scheduleMutants, sqlMutants,
+	scriptMutants, redlockMutants, specMutants, scheduleMutants, evictionMutants, sqlMutants,
 	retryMutants, waitMutants, slotMutants, requestMutants, controlMutants, protocolMutants,
 	simMutants, clusterMutants, joiningMutants, listsMutants, planMutants, sourceMutants,
 	rosterMutants)

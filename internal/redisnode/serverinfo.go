@@ -29,6 +29,7 @@ type ServerInfo struct {
 	Sync Sync
 
 	NoAppendOnlyFile bool // INFO says that the server has none
+	HasEvicted       bool // it has evicted a key of any application
 	RewritePending   bool // a rewrite of that file is scheduled, is running or has failed
 
 	Dragonfly bool // the server is Dragonfly, which imitates Redis
@@ -95,6 +96,8 @@ func parseServerInfo(info string, config map[string]string) (server ServerInfo) 
 			server.Cluster = value == "1"
 		case "total_net_repl_input_bytes":
 			server.Replicated = value
+		case "evicted_keys":
+			server.HasEvicted = value != "0"
 		case "maxmemory":
 			limit = value
 		case "maxmemory_policy":

@@ -10,19 +10,20 @@
 --   e  the tick is not due yet by this node's clock, and no lock was taken
 --   -  is also the reply for 'leave', with PTTL 0 and the owner token from the tick record
 -- A newline follows, and then the time up to which old ticks were pruned (0 if none were). If the
+-- hash was evicted, a semicolon and the time up to which its records are gone follow. If the
 -- job has a pause record, its version, start and end follow, each after a comma. If the tick has a
 -- record, a space and the record follow: fencing token, state, owner token.
 --
 -- The fencing token exceeds that of the job's cancel record, even if the client's clock is behind.
 --
--- maxttl.lua, node.lua and acquire.lua are prepended to this script. As in acquire.lua, one call
+-- maxttl.lua, node.lua, acquire.lua and marks.lua are prepended. As in acquire.lua, one call
 -- can claim the ticks of many jobs that are due at the same time.
 local tick, leave = ARGV[10], ARGV[11] == 'leave' and not refusal
 local nameStart = tonumber(ARGV[12])
 local early = now / 1000 < tonumber(tick)
 
 local function claim(lock, hash, owner, proposal)
-  local fields = call('HMGET', hash, 'low', 't' .. tick)
+  local fields = call('HMGET', hash, 'low', 't' .. tick, 'gone', 'plan')
   local job = string.sub(lock, nameStart)
   local pause, cancel = unpack(call('HMGET', KEYS[4], 'pause 0 ' .. job, 'cancel 0 ' .. job))
   local canceled = cancel and string.match(cancel, '^%d+')
@@ -37,6 +38,8 @@ local function claim(lock, hash, owner, proposal)
       canceled and string.format('%.0f', canceled + 1))
   end
   rest = rest .. '\n' .. (fields[1] or '0')
+  local gone = fields[3] or goneUpTo(readMark(hash), fields[4])
+  if gone ~= '0' then rest = rest .. ';' .. gone end
   if pause then
     local version, since, ended = string.match(pause, '^(%d+) %d+ (%d+) (%d+) ')
     if version then rest = rest .. ',' .. version .. ',' .. since .. ',' .. ended end

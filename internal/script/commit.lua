@@ -5,7 +5,7 @@
 -- already checked that the other record cannot be on a majority. Without this rule, the record of a
 -- dead replica would block the tick forever (docs/design.md, T2).
 --
--- KEYS  1 claim lock  2 hash with the fencing counter and the ticks
+-- KEYS  1 claim lock  2 hash with the fencing counter and the ticks  3 ql:node
 -- ARGV  1 owner token  2 the claim's fencing token
 --       3 the tick's scheduled time, ms; several, separated by spaces, to close overdue ticks
 --       4 the state: run, once, try, skip, pause, miss or lost; or a retry's number, 2 or more
@@ -19,7 +19,7 @@
 --   0  the claim lock is free
 --   -  held by another client  PTTL and that client's owner token
 --   m  the tick has a record with a larger token, or a run result that must stay; or the deadline
---      has passed
+--      has passed; or the tick's records may have been evicted
 --
 -- The hash stores a tick's record in the field t<time>, and its run result in e<time>. A retry and
 -- the state lost must not overwrite the record of the first attempt (see the model "late" in
@@ -28,18 +28,22 @@
 -- request names the newest manual run or rerun, for note.lua.
 --
 -- One call can commit the ticks of many jobs: it has all keys and arguments of the first job, then
--- the keys and arguments 1 and 2 of each further one.
+-- keys 1-2 and arguments 1-2 of each further one.
 --
--- open.lua and drop.lua are prepended to this script.
+-- open.lua, drop.lua and marks.lua are prepended to this script.
 local head = ''
 local state, hashTTL, from = ARGV[4], ARGV[6], ARGV[7]
-local attempt, ticks = tonumber(state), {}
-for t in string.gmatch(ARGV[3], '%d+') do ticks[#ticks + 1] = t end
+local attempt, ticks, newest = tonumber(state), {}, 0
+for t in string.gmatch(ARGV[3], '%d+') do
+  ticks[#ticks + 1], newest = t, math.max(newest, tonumber(t))
+end
 
 local deadline, expired = tonumber(ARGV[8]), false
 if deadline > 0 then
   local clock = call('TIME')
-  expired = clock[1] * 1000 + math.floor(clock[2] / 1000) > deadline
+  local now = clock[1] * 1000 + math.floor(clock[2] / 1000)
+  expired = now > deadline
+  newest = math.max(newest, now) -- the mark must cover the time of the request (Q2)
 end
 
 local function isLater(text, fencing)
@@ -75,9 +79,14 @@ local function commit(lock, hash, owner, fencing)
   if holder ~= owner then
     return '-', ' ' .. call('PTTL', lock) .. ' ' .. holder
   end
+  local job, mark = call('HMGET', hash, 'gone', 'plan'), readMark(hash)
+  local gone = job[1] or goneUpTo(mark, job[2])
   for _, t in ipairs(ticks) do
     if isProtected(hash, t, fencing) then return 'm', '' end
+    if tonumber(t) <= tonumber(gone) and state ~= 'lost' and deadline == 0 then return 'm', '' end
   end
+  raiseMark(mark, newest, hashTTL)
+  if not job[1] then call('HSET', hash, 'gone', gone) end
   for _, t in ipairs(ticks) do
     if state == 'lost' then
       call('HSET', hash, 'e' .. t, fencing .. ' 1 lost 0 0 ' .. owner .. '\n'
@@ -91,6 +100,6 @@ local function commit(lock, hash, owner, fencing)
     end
   end
   call('PEXPIRE', hash, hashTTL)
-  drop(hash, call('HGET', hash, 'plan'), ARGV[5])
+  drop(hash, job[2], ARGV[5])
   return '+', ''
 end

@@ -111,7 +111,7 @@ func (t Tick) IsOpen() bool {
 // A Job is what one node stores about a job and its ticks.
 type Job struct {
 	Time          time.Duration // the node's clock
-	Since         time.Duration // when the node's dataset began; 0 if unknown
+	Since         time.Duration // a restart or eviction lost the records up to then; 0 if unknown
 	PrunedUpTo    int64         // ticks up to this time, in ms, were pruned
 	Holder        string        // owner token of the run lock; "" if it is free
 	Schedule      StoredSchedule

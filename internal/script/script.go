@@ -64,6 +64,9 @@ var inspectText string
 //go:embed swap.lua
 var swapText string
 
+//go:embed marks.lua
+var marksText string
+
 //go:embed claim.lua
 var claimText string
 
@@ -99,11 +102,11 @@ var ControlRecords = timed(newScript("control", controlText, 2))
 
 // The scripts for ticks and leaders. Claim includes the text of acquire.lua.
 var (
-	Claim = timed(newScriptWithMany("claim", maxTTLText+nodeText+acquireText+claimText,
+	Claim = timed(newScriptWithMany("claim", maxTTLText+nodeText+acquireText+marksText+claimText,
 		shape{keys: 4, args: 12, ownKeys: 2, ownArgs: 2}))
-	Commit = needsKey(newScriptWithMany("commit", openText+dropText+commitText,
-		shape{keys: 2, args: 8, ownKeys: 2, ownArgs: 2}))
-	Ticks   = timed(newScript("ticks", openText+ticksText, 5))
+	Commit = needsKey(newScriptWithMany("commit", openText+dropText+marksText+commitText,
+		shape{keys: 3, args: 8, ownKeys: 2, ownArgs: 2}))
+	Ticks   = timed(newScript("ticks", openText+marksText+ticksText, 5))
 	Jobs    = timed(newScript("jobs", jobsText, 1))
 	Confirm = needsKey(timed(newScript("confirm", confirmText, 2)))
 )

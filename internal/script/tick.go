@@ -33,6 +33,7 @@ func PromisesResult(state string) bool { return state == StateOnce || state == S
 // ClaimInfo is the part of a claim's reply that describes the stored ticks and the pause.
 type ClaimInfo struct {
 	PrunedUpTo int64      // ticks up to this time, in ms, were pruned
+	GoneUpTo   int64      // what was committed up to this time, in ms, may have been evicted
 	Record     TickRecord // of the claimed tick; Owner is empty if there is none
 	Pause      Pause
 }
@@ -59,6 +60,11 @@ func ParseClaim(text string) (Reply, ClaimInfo, error) {
 		return Reply{}, ClaimInfo{}, badReply(text)
 	}
 	info := ClaimInfo{PrunedUpTo: low}
+	if strings.HasPrefix(rest, ";") {
+		if info.GoneUpTo, rest, err = cutNumberAfter(';', rest); err != nil {
+			return Reply{}, ClaimInfo{}, badReply(text)
+		}
+	}
 	if strings.HasPrefix(rest, ",") {
 		if info.Pause, rest, err = cutPause(rest); err != nil {
 			return Reply{}, ClaimInfo{}, badReply(text)

@@ -9,7 +9,7 @@
 --
 -- Reply: "+", the node's time as seconds and microseconds, and then strings. A string can contain
 -- any bytes, so a space, its length and another space precede it. A missing value is ''. In order:
---   - when the node's dataset began, us;
+--   - when the node's dataset began or, if later, up to when the job's records were evicted, us;
 --   - the owner token of the run lock;
 --   - the fields plan, low and started of the hash;
 --   - the fencing token of the run lock;
@@ -68,10 +68,12 @@ local function readJob(runLock, hash, counter, name)
     texts[#texts + 1] = #(text or '')
     texts[#texts + 1] = text or ''
   end
-  add(since)
+  local job = call('HMGET', hash, 'plan', 'low', 'started', 'conflict', 'zones', 'waiting',
+    'gone')
+  local gone = since and (job[7] or goneUpTo(readMark(hash), job[1]))
+  add(since and gone * 1000 > tonumber(since) and gone .. '000' or since)
   local holder = call('GET', runLock)
   add(holder)
-  local job = call('HMGET', hash, 'plan', 'low', 'started', 'conflict', 'zones', 'waiting')
   add(job[1])
   add(job[2])
   add(job[3])

@@ -7,7 +7,7 @@ type Read struct {
 	// arrive.
 	Granted bool
 	// Knows means that the node's dataset is older than the tick, and that the node has not pruned
-	// records of that age.
+	// or evicted records of that age.
 	Knows bool
 	// Owner is the owner token of the claim that committed the tick on the node; "" if there is
 	// none.
@@ -16,7 +16,7 @@ type Read struct {
 	Time  int64  // the node's clock, in ms
 
 	Fencing    uint64 // the fencing token of the tick record
-	Since      int64  // when the node's dataset began, in ms; 0 if unknown
+	Since      int64  // a restart or eviction lost the records up to then, in ms; 0 if unknown
 	PrunedUpTo int64  // the node has pruned ticks up to this time, in ms
 }
 

@@ -111,6 +111,17 @@ func (n *Node) Delete(key string) {
 	delete(n.entries, key)
 }
 
+// Evict removes the keys that selected chooses, and returns their names.
+func (n *Node) Evict(selected func(Key) bool) (names []string) {
+	for _, key := range n.Keys() {
+		if selected(key) {
+			n.Delete(key.Name)
+			names = append(names, key.Name)
+		}
+	}
+	return names
+}
+
 func (n *Node) put(key string, e *entry, ttl time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -124,7 +124,7 @@ func Claim(f Acquire, tick int64) *redisnode.Command {
 func Commit(
 	keys Keys, token string, tick int64, fencing uint64, grace, counterTTL time.Duration,
 ) *redisnode.Command {
-	return Command(script.Commit, keys.Lock, keys.Hash, token, fencing, tick, "run",
+	return Command(script.Commit, keys.Lock, keys.Hash, keys.Node, token, fencing, tick, "run",
 		grace.Milliseconds(), counterTTL.Milliseconds(), tick/2, 0)
 }
 

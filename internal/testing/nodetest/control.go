@@ -31,8 +31,8 @@ func PutControls(keys Keys, records ...script.Control) *redisnode.Command {
 func CommitRequest(
 	keys Keys, token string, tick int64, fencing uint64, deadline int64,
 ) *redisnode.Command {
-	return Command(script.Commit, keys.Lock, keys.Hash, token, fencing, tick, script.StateOnce, 1000,
-		week.Milliseconds(), 0, deadline)
+	return Command(script.Commit, keys.Lock, keys.Hash, keys.Node, token, fencing, tick,
+		script.StateOnce, 1000, week.Milliseconds(), 0, deadline)
 }
 
 // farFuture is an expiry time or deadline that no test reaches, in ms.

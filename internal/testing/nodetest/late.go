@@ -12,7 +12,7 @@ import (
 // times separated by spaces. state is "miss" or "lost" for late ticks that will not run, or the
 // number of a further attempt.
 func CommitState(keys Keys, token, ticks, state string, fencing uint64) *redisnode.Command {
-	return Command(script.Commit, keys.Lock, keys.Hash, token, fencing, ticks, state, 1000,
+	return Command(script.Commit, keys.Lock, keys.Hash, keys.Node, token, fencing, ticks, state, 1000,
 		week.Milliseconds(), 0, 0)
 }
 

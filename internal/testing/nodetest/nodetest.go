@@ -65,6 +65,7 @@ func Run(t *testing.T, open func(t *testing.T) Subject) {
 		{"node lists", nodeListCases},
 		{"roster", rosterCases},
 		{"late", lateCases},
+		{"marks", markCases},
 		{"control", controlCases},
 		{"names", nameCases},
 		{"batch", batchCases},

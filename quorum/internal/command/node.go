@@ -12,14 +12,15 @@ import (
 // those of admit.lua. extra lengthens the quarantine of a node that has or had Redis replicas. With
 // trustReplicas, the node does not count its replicas. process is argument 8 of admit.lua.
 func (b *Builder) Admit(
-	extra time.Duration, mode string, r redisnode.Replication, trustReplicas bool, process string,
+	extra time.Duration, mode string, r redisnode.Replication, trustReplicas bool,
+	process, evicts string,
 ) *redisnode.Command {
 	replicas := any(r.Replicas)
 	if trustReplicas {
 		replicas = ""
 	}
 	return newCommand(script.Admit, b.nodeKey.(string), b.nodeKey, b.maxTTL, ceilMillis(extra),
-		mode, r.Identity, r.PreviousIdentity, replicas, b.floorAge, process)
+		mode, r.Identity, r.PreviousIdentity, replicas, b.floorAge, process, evicts)
 }
 
 // Writable returns a command that changes nothing, but fails on a node that refuses every lock.

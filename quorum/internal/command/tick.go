@@ -51,8 +51,8 @@ type CommitParams struct {
 func (b *Builder) Commit(name, token string, fencing uint64, p CommitParams) *redisnode.Command {
 	key := b.Keys.Lock(name)
 	common := b.commits.get(p, func() redisnode.Common {
-		return redisnode.Common{Args: []any{p.Tick, p.State, ceilMillis(p.Grace),
-			ceilMillis(p.Retention + counterRenewalStep), p.From, p.Deadline}}
+		return redisnode.Common{Keys: []any{b.nodeKey}, Args: []any{p.Tick, p.State,
+			ceilMillis(p.Grace), ceilMillis(p.Retention + counterRenewalStep), p.From, p.Deadline}}
 	})
 	return &redisnode.Command{Script: script.Commit, Key: key, Common: common,
 		Own: []any{key, b.Keys.Counter(name), token, fencing}}
@@ -65,8 +65,8 @@ func (b *Builder) CommitMany(
 ) *redisnode.Command {
 	key, list := b.Keys.ClaimLock(job), strings.Trim(fmt.Sprint(ticks), "[]")
 	return &redisnode.Command{Script: script.Commit, Key: key,
-		Common: &redisnode.Common{Args: []any{list, p.State, ceilMillis(p.Grace),
-			ceilMillis(p.Retention + counterRenewalStep), 0, 0}},
+		Common: &redisnode.Common{Keys: []any{b.nodeKey}, Args: []any{list, p.State,
+			ceilMillis(p.Grace), ceilMillis(p.Retention + counterRenewalStep), 0, 0}},
 		Own: []any{key, b.Keys.Job(job), token, fencing}}
 }
 

@@ -174,8 +174,9 @@ func (g *guard) admitDataset(
 func (g *guard) admitCall(
 	extra time.Duration, mode string, state redisnode.Replication, process string,
 ) []redisnode.Call {
+	evicts := g.info.cached().details.Evicts
 	return []redisnode.Call{
-		{Command: g.commands.Admit(extra, mode, state, g.settings.TrustReplicas, process)},
+		{Command: g.commands.Admit(extra, mode, state, g.settings.TrustReplicas, process, evicts)},
 	}
 }
 

@@ -20,6 +20,8 @@ const (
 	warnNoID = "reports neither master_replid nor run_id in INFO, so the restart guard only" +
 		" notices a loss of all data: if the server comes back with older data, two clients may" +
 		" hold a lock and a tick may run twice"
+	warnEvicted = "has evicted keys: two clients may hold a lock, fencing tokens may fall, a pause" +
+		" may end, and ticks may be reported as lost. Give it more memory, or use noeviction"
 	warnDragonfly = "is Dragonfly, which is not supported: its replication lag is not in" +
 		" seconds, so a healthy replica can count as missing and cost the node its vote. Use" +
 		" Redis or Valkey"
@@ -51,7 +53,10 @@ func serverWarnings(
 	}
 	if facts.Evicts != "" {
 		warnings = append(warnings, "maxmemory-policy "+facts.Evicts+
-			" may evict locks: use noeviction")
+			" may evict locks, pauses and job histories: use noeviction")
+	}
+	if facts.Evicts != "" && facts.HasEvicted {
+		warnings = append(warnings, warnEvicted)
 	}
 	if facts.Replicas > 0 && settings.TrustReplicas {
 		warnings = append(warnings, "has Redis replicas: with TrustReplicas it can vote twice if a"+

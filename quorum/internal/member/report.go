@@ -53,6 +53,14 @@ func (g *Group) CachedReport(node int) NodeReport {
 	return m.guard.fillReport(NodeReport{Reachable: true}, refusal)
 }
 
+// WasAdmitted reports whether the restart guard has seen its record on a node.
+func (g *Group) WasAdmitted(node int) bool {
+	guard := g.members[node].guard
+	guard.mu.Lock()
+	defer guard.mu.Unlock()
+	return guard.lastID != "" && !guard.off
+}
+
 // RecordCheck records a node's reply to a trial write, and returns the node's state. writeErr is
 // the error reply, or nil. If the write succeeded but the node is known not to vote, RecordCheck
 // asks the node again, because an operator may have admitted it. It then blocks for at most

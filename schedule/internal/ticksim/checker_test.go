@@ -159,8 +159,8 @@ func (c *checker) onExecuted(i int, e fakenode.Executed) {
 // onCommit records a commit that node i has stored.
 func (c *checker) onCommit(i int, e fakenode.Executed) {
 	job := strings.TrimPrefix(e.Args[0], "ql:job:")
-	token, _ := strconv.ParseUint(e.Args[3], 10, 64)
-	cm := commit{e.Args[2], e.Args[5], token}
+	token, _ := strconv.ParseUint(e.Args[4], 10, 64)
+	cm := commit{e.Args[3], e.Args[6], token}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, seen := c.startedBefore[tokenID{job, token}]; !seen {
@@ -168,7 +168,7 @@ func (c *checker) onCommit(i int, e fakenode.Executed) {
 	}
 	var last tickID
 	var logs []*tickLog
-	for tick := range strings.FieldsSeq(e.Args[4]) {
+	for tick := range strings.FieldsSeq(e.Args[5]) {
 		at, _ := strconv.ParseInt(tick, 10, 64)
 		last = tickID{job, at}
 		h := c.logOf(last).logFor(cm.owner)

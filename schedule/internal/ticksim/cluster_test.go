@@ -37,6 +37,7 @@ func (cl *cluster) startNodes() {
 	r := cl.rand(scenarioStream + 100)
 	for i := range cl.scenario.nodes {
 		n := fakenode.New(fmt.Sprintf("node-%d:6379", i))
+		n.SetServerConfig(fakenode.ServerConfig{Evicts: cl.evicts})
 		n.StepClock(between(r, -maxNodeSkew, maxNodeSkew))
 		n.Faults().DelayRequests(fakenode.Jitter(r.Uint64(), 0, cl.maxDelay))
 		n.Faults().DelayReplies(fakenode.Jitter(r.Uint64(), 0, cl.maxDelay))
@@ -64,7 +65,11 @@ func (sc *scenario) run(counts *counts, trace *seeded.Trace) []string {
 	time.Sleep(time.Until(sc.start))
 	cl.from = time.Now()
 	var injectors sync.WaitGroup
-	injectors.Go(cl.checkHistories)
+	if sc.evicts != "" {
+		injectors.Go(cl.evictKeys)
+	} else {
+		injectors.Go(cl.checkHistories)
+	}
 	if !sc.faultFree {
 		for _, s := range cl.members {
 			injectors.Go(s.run)
@@ -86,10 +91,12 @@ func (sc *scenario) run(counts *counts, trace *seeded.Trace) []string {
 	injectors.Wait()
 	time.Sleep(time.Until(sc.start.Add(sc.length + 40*time.Second)))
 	for end := sc.start.Add(sc.length); !sc.changing && !cl.checker.allResolved(end) &&
-		time.Since(end) < maxSettleTime; {
+		sc.evicts == "" && time.Since(end) < maxSettleTime; {
 		time.Sleep(time.Minute)
 	}
-	cl.checkHistoriesOnce()
+	if sc.evicts == "" {
+		cl.checkHistoriesOnce()
+	}
 	for _, s := range cl.members {
 		s.current.redeploy()
 	}
@@ -97,6 +104,9 @@ func (sc *scenario) run(counts *counts, trace *seeded.Trace) []string {
 	trace.Records(cl.nodes...)
 	if sc.sourced {
 		return cl.table.check()
+	}
+	if sc.evicts != "" {
+		return cl.checker.checkEvicted()
 	}
 	cl.checker.checkBounds()
 	cl.checker.checkWaiting()

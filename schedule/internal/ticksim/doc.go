@@ -54,6 +54,9 @@
 //   - A healthy replica that has read a row claims its ticks on time.
 //   - An earlier answer of the table does not undo a later one.
 //
+// TestEviction makes nodes evict keys. No tick may run twice, or run and be reported as missed. If
+// nothing else fails and ql:node stays, every tick must start on time.
+//
 // A checker accepts a deviation only with an excuse from excuses_test.go, which quotes
 // docs/guarantees.md. testdata has each test's usual share of each excuse, and a run fails if a
 // share doubles. QUORUMLOCK_TICK_RECORD=1 stores the shares of a run instead.

@@ -34,7 +34,7 @@ func (l *faultyLink) Exec(ctx context.Context, batch *redisnode.Batch) error {
 		return errCut
 	}
 	for i := range batch.Calls {
-		if c := batch.Calls[i].Command; c.Script.Name == "commit" && l.dropsCommit(c.Words()[2]) {
+		if c := batch.Calls[i].Command; c.Script.Name == "commit" && l.dropsCommit(c.Words()[3]) {
 			l.trace.Printf(l.name, "fault: %s does not get %q", l.Name(), c.Words())
 			l.checker.onDroppedCommit(strings.TrimPrefix(c.Words()[0], "ql:job:"))
 			return errCut

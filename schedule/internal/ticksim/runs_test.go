@@ -52,7 +52,8 @@ func (c *checker) onRunStart(
 	if (tick.Manual || tick.Rerun) != isRequest(h.owner) {
 		c.Errorf("%v started with the wrong flags: %+v; %v", id, tick, h)
 	}
-	if earlier := c.startedBefore[tokenID{j.name, tick.Token}]; tick.Token <= earlier {
+	locksHold := c.evicts == "" // see "Eviction" in docs/guarantees.md
+	if earlier := c.startedBefore[tokenID{j.name, tick.Token}]; tick.Token <= earlier && locksHold {
 		c.Errorf("%v has token %d, but was committed after a run with %d", id, tick.Token, earlier)
 	}
 	c.maxToken[j.name] = max(c.maxToken[j.name], tick.Token)
@@ -61,7 +62,7 @@ func (c *checker) onRunStart(
 		c.Errorf("%v started on %s without a commit: %v", id, p.name, h)
 	}
 	if last := c.lastRun[j.name]; last != nil && last.ended.IsZero() && !last.by.dead.Load() &&
-		j.overlap != schedule.OverlapAllow {
+		j.overlap != schedule.OverlapAllow && locksHold {
 		c.Errorf("%v: two runs overlap: %v, and %v", id, run, last)
 	}
 	if !c.mayRun(h, j, run) {

@@ -44,6 +44,7 @@ type scenario struct {
 	sourced   bool          // with changing: the jobs are rows instead; see table_test.go
 	operated  bool          // an operator acts on the jobs, and faults are more frequent
 	waiting   bool          // ticks wait for long runs; see wait_test.go
+	evicts    string        // the nodes' maxmemory-policy, if they evict; see eviction_test.go
 }
 
 // Each part of a scenario has its own stream of rand.PCG, so that the parts are independent.
@@ -56,6 +57,7 @@ const (
 	deployStream   = 1000
 	operatorStream = 2000
 	tableStream    = 3000
+	evictionStream = 5000
 )
 
 func (sc *scenario) rand(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(sc.seed, stream)) }
@@ -127,6 +129,9 @@ var newYork = func() *time.Location {
 func (sc *scenario) jobs() []jobConfig {
 	odd := settings{attempts: 1, history: 20}
 	even := settings{attempts: 3, catchUp: catchUpLast, history: 20}
+	if sc.evicts != "" {
+		even.attempts = 1 // an evicted result would allow another attempt
+	}
 	if sc.seed%2 == 1 {
 		odd, even = even, odd
 	}

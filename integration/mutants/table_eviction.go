@@ -1,0 +1,68 @@
+package mutants
+
+// evictionMutants are the mutants of decision 41 in docs/design.md.
+var evictionMutants = []Mutant{
+	{
+		Name:    "eviction: no mark",
+		Rule:    "a commit leaves a mark",
+		File:    "internal/script/commit.lua",
+		Old:     "raiseMark(mark, newest, hashTTL)",
+		New:     "",
+		Package: "./schedule/internal/ticksim",
+		Run:     "^(TestEviction)$",
+	},
+	{
+		Name:    "eviction: reads ignore the mark",
+		Rule:    "an evicted tick is not missed",
+		File:    "internal/script/ticks.lua",
+		Old:     "gone * 1000 > tonumber(since)",
+		New:     "false",
+		Package: "./quorum",
+		Run:     "^(TestEvictedRecordProvesNothing)$",
+	},
+	{
+		Name:    "eviction: claims ignore the mark",
+		Rule:    "an evicted tick is not free",
+		File:    "quorum/tick.go",
+		Old:     "info.GoneUpTo)",
+		New:     "0)",
+		Package: "./quorum",
+		Run:     "^(TestEvictedRecordProvesNothing)$",
+	},
+	{
+		Name:    "eviction: commits ignore the mark",
+		Rule:    "a node does not commit an evicted tick",
+		File:    "internal/script/commit.lua",
+		Old:     "tonumber(t) <= tonumber(gone)",
+		New:     "false",
+		Package: "./quorum",
+		Run:     "^(TestEvictedRecordProvesNothing)$",
+	},
+	{
+		Name:    "eviction: the marks are gone",
+		Rule:    "a node without ql:node has no data",
+		File:    "quorum/internal/jobstore/read.go",
+		Old:     "j.Since = j.Time",
+		New:     "j.Since = 0",
+		Package: "./schedule",
+		Run:     "^(TestEvictionOfTheMarksDuringAClaimRepeatsNoTick)$",
+	},
+	{
+		Name:    "eviction: a rerun is not marked",
+		Rule:    "a mark covers the time of a request",
+		File:    "internal/script/commit.lua",
+		Old:     "newest = math.max(newest, now)",
+		New:     "",
+		Package: "./schedule",
+		Run:     "^(TestEvictedRerunIsNotRepeated)$",
+	},
+	{
+		Name:    "eviction: earlier releases",
+		Rule:    "a missing mark proves nothing about the time before the upgrade",
+		File:    "internal/script/marks.lua",
+		Old:     "math.min(stored, mark.unmarked)",
+		New:     "0",
+		Package: "./schedule",
+		Run:     "^(TestEvictedTickFromBeforeTheUpgradeIsNotRepeated)$",
+	},
+}
