@@ -27,7 +27,7 @@ func pauseOf(job string, version int64) script.Control {
 // write writes control records, which all nodes must accept.
 func (f *fixture) write(records ...script.Control) {
 	f.t.Helper()
-	if errs, err := f.WriteControls(f.t.Context(), records...); errs != nil || err != nil {
+	if errs, err := f.Jobs().WriteControls(f.t.Context(), records...); errs != nil || err != nil {
 		f.t.Fatalf("WriteControls: %v, %v", errs, err)
 	}
 }
@@ -41,17 +41,18 @@ func TestControlsAreWrittenPolledAndRead(t *testing.T) {
 		f.write(records...)
 		f.nodes[2].Delete(controlHash)
 		before := f.count(0, "control")
-		polled, _, _ := f.PollControls(f.t.Context())
+		polled, _, _ := f.Jobs().PollControls(f.t.Context())
 		if stamps := polled.Stamps(); stamps[0] == 0 || stamps[2] != 0 || len(polled.Newest()) != 0 ||
 			f.count(0, "control") != before+1 || !polled.Now().Equal(time.Now()) {
 			t.Errorf("poll: got the stamps %v at %v, want one short reply per node", stamps, polled.Now())
 		}
-		read, _, _ := f.ReadControls(f.t.Context())
+		read, _, _ := f.Jobs().ReadControls(f.t.Context())
 		if all, lacking := read.Merge(nil); len(all) != 300 || len(lacking) != 300 ||
 			!slices.Equal(read.Stamps(), polled.Stamps()) {
 			t.Errorf("got %d records, %d lacking, stamps %v", len(all), len(lacking), read.Stamps())
 		}
-		if read, _, _ = f.ReadControls(f.t.Context(), records[7].ControlKey); len(read.Newest()) != 1 {
+		read, _, _ = f.Jobs().ReadControls(f.t.Context(), records[7].ControlKey)
+		if len(read.Newest()) != 1 {
 			t.Errorf("got %d records, want the one that was asked for", len(read.Newest()))
 		}
 	})
@@ -60,11 +61,13 @@ func TestControlsAreWrittenPolledAndRead(t *testing.T) {
 func TestControlsFullOnlyIfNoNodeWrote(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		f.write(pauseOf(strings.Repeat("x", 256<<10-50), 1))
-		if _, err := f.WriteControls(f.t.Context(), pauseOf("j", 1)); !errors.Is(err, quorum.ErrControlsFull) {
+		_, err := f.Jobs().WriteControls(f.t.Context(), pauseOf("j", 1))
+		if !errors.Is(err, quorum.ErrControlsFull) {
 			t.Errorf("all nodes are full: got %v, want ErrControlsFull", err)
 		}
 		f.nodes[0].Delete(controlHash)
-		if errs, err := f.WriteControls(f.t.Context(), pauseOf("j", 1)); err != nil || len(errs) != 2 {
+		errs, err := f.Jobs().WriteControls(f.t.Context(), pauseOf("j", 1))
+		if err != nil || len(errs) != 2 {
 			t.Errorf("one node has room: got %v, %v; want the errors of two nodes only", errs, err)
 		}
 	})
@@ -85,7 +88,7 @@ func TestClaimReturnsTheNewestPause(t *testing.T) {
 		closed, _ := f.CloseTicks(f.t.Context(), quorum.Closing{Job: "j", Token: out.Token,
 			Fencing: out.Fencing, Ticks: []int64{at.UnixMilli()}, Paused: true, Retention: time.Hour,
 			Started: out.Started, TTL: time.Second}, out.Voters)
-		h, _, _ := f.ReadTicks(f.t.Context(), "j", 1)
+		h, _, _ := f.Jobs().ReadTicks(f.t.Context(), "j", 1)
 		if !closed || h.Ticks[0].Status != ledger.StatusPaused || h.Pause.Version != 2 {
 			t.Errorf("closed: %v, history %+v; want a paused tick and the pause", closed, h)
 		}
@@ -107,9 +110,9 @@ func TestWatchControls(t *testing.T) {
 						t.Errorf("%s: got %d and %d calls, want %d and %d", when, a, b, wantFirst, wantSecond)
 					}
 				}
-				stopFirst := f.WatchControls(func() { first.Add(1) })
+				stopFirst := f.Jobs().WatchControls(func() { first.Add(1) })
 				want("subscribed", 3, 0)
-				stopSecond := f.WatchControls(func() { second.Add(1) })
+				stopSecond := f.Jobs().WatchControls(func() { second.Add(1) })
 				f.write(pauseOf("j", 1))
 				want("a change", 3, 3)
 				f.write(pauseOf("j", 1))
@@ -122,7 +125,7 @@ func TestWatchControls(t *testing.T) {
 				if n := f.nodes[0].Listeners()["ql:free:ql:control"]; n != 0 {
 					t.Errorf("%d subscribers are left", n)
 				}
-				f.WatchControls(func() {}) // Close must end this one
+				f.Jobs().WatchControls(func() {}) // Close must end this one
 			})
 		})
 	}
@@ -142,14 +145,15 @@ func TestRequestAtItsDeadline(t *testing.T) {
 					Deadline: now.Add(timeout)})
 				decision := ledger.DecideRequest(req, out.Reads, func(string) bool { return false })
 				time.Sleep(100 * time.Millisecond)
-				if got := f.ReadAnswer(f.t.Context(), req); got.Verdict != ledger.AnswerPending {
+				if got := f.Jobs().ReadAnswer(f.t.Context(), req); got.Verdict != ledger.AnswerPending {
 					t.Errorf("at the deadline: got %+v, want pending", got)
 				}
 				time.Sleep(late)
 				committed, _, _ := f.CommitTick(f.t.Context(), quorum.Commit{Name: job, Token: out.Token,
 					Tick: req.At, Fencing: out.Fencing, State: script.StateOnce, Retention: time.Hour,
 					Deadline: req.Expires, Started: out.Started, TTL: time.Second}, decision.Nodes)
-				if got := f.ReadAnswer(f.t.Context(), req); got.Verdict != want || committed != (late == 0) {
+				got := f.Jobs().ReadAnswer(f.t.Context(), req)
+				if got.Verdict != want || committed != (late == 0) {
 					t.Errorf("got %+v, committed: %v; want the verdict %d", got, committed, want)
 				}
 			})
@@ -172,8 +176,8 @@ func TestARepairFitsAlthoughNoNewPauseDoes(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		f.write(pauseOf(strings.Repeat("x", 256<<10-50), 1))
 		pause := pauseOf("j", 1)
-		f.RepairControls(f.t.Context(), []script.Control{pause})
-		if read, _, _ := f.ReadControls(f.t.Context(), pause.ControlKey); len(read.Newest()) != 1 {
+		f.Jobs().RepairControls(f.t.Context(), []script.Control{pause})
+		if read, _, _ := f.Jobs().ReadControls(f.t.Context(), pause.ControlKey); len(read.Newest()) != 1 {
 			t.Errorf("got %v, want the repaired pause", read.Newest())
 		}
 	})
@@ -183,7 +187,7 @@ func TestOneAppendOnlyFileIsEnough(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		for i, n := range f.nodes {
 			n.SetServerConfig(fakenode.ServerConfig{NoAOF: true})
-			if got, want := f.LacksAppendOnlyFile(f.t.Context()), i == 2; got != want {
+			if got, want := f.Jobs().LacksAppendOnlyFile(f.t.Context()), i == 2; got != want {
 				f.t.Errorf("%d of 3 nodes lack the file: got %v, want %v", i+1, got, want)
 			}
 		}

@@ -75,12 +75,12 @@ func TestJobListIsCopiedToTheGivenNodes(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		const jobs = 300 // more than one command holds
 		f.listJobs(0, 0, jobs)
-		if got := f.CopyJobList(f.t.Context(), 1<<1); got != 1<<1 {
+		if got := f.Jobs().CopyJobList(f.t.Context(), 1<<1); got != 1<<1 {
 			t.Errorf("complete nodes: got %b, want only the second", got)
 		}
 		for node, want := range []int{jobs, jobs, 0} {
 			one := f.withList(0, node)
-			if got, _, err := one.JobNames(f.t.Context()); len(got) != want || err != nil {
+			if got, _, err := one.Jobs().JobNames(f.t.Context()); len(got) != want || err != nil {
 				t.Errorf("node %d: got %d jobs, %v; want %d", node, len(got), err, want)
 			}
 			one.stop()

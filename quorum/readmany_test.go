@@ -17,7 +17,8 @@ func (f *fixture) readStatuses(count int) []quorum.HistoryRead {
 	for i := range names {
 		names[i] = fmt.Sprint("job ", i)
 	}
-	f.ReadStatuses(f.t.Context(), names, func(i int, read quorum.HistoryRead) { reads[i] = read })
+	f.Jobs().ReadStatuses(f.t.Context(), names,
+		func(i int, read quorum.HistoryRead) { reads[i] = read })
 	return reads
 }
 
@@ -46,7 +47,7 @@ func TestReadingManyJobsGivesWhatSingleReadsGive(t *testing.T) {
 		f.nodes[1].SetHash("ql:h:ql:job:job 31", map[string]string{"low": "no number"}, time.Hour)
 		f.nodes[2].Faults().Partition(true)
 		for i, got := range f.readStatuses(70) {
-			want, errs, err := f.ReadStatus(f.t.Context(), fmt.Sprint("job ", i))
+			want, errs, err := f.Jobs().ReadStatus(f.t.Context(), fmt.Sprint("job ", i))
 			if !reflect.DeepEqual(got.History, want) || len(got.Errs) != len(errs) || got.Err != err {
 				t.Errorf("job %d: got %+v, want %+v, %v, %v", i, got, want, errs, err)
 			}
@@ -73,7 +74,7 @@ func TestOneCallReadsManyShortHistoriesButFewLongOnes(t *testing.T) {
 
 func TestAReadOfManyJobsFollowsTheResultWritesOfEach(t *testing.T) {
 	withEngine(t, 1, func(f *fixture) {
-		f.WriteResult(resultOf("job 1"))
+		f.Jobs().WriteResult(resultOf("job 1"))
 		if got := f.readStatuses(3)[1]; len(got.History.Ticks) != 1 {
 			t.Errorf("got %+v, want the tick that was just written", got)
 		}

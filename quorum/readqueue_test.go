@@ -31,7 +31,7 @@ func (f *fixture) readHistories(count int) *sync.WaitGroup {
 	var once sync.Once
 	for i := range count {
 		readers.Go(func() {
-			_, errs, err := f.ReadTicks(f.t.Context(), fmt.Sprint("job ", i), ledger.MaxTicks)
+			_, errs, err := f.Jobs().ReadTicks(f.t.Context(), fmt.Sprint("job ", i), ledger.MaxTicks)
 			if errs != nil || err != nil {
 				once.Do(func() { f.t.Errorf("read %d: %v, %v", i, errs, err) })
 			}
@@ -49,7 +49,7 @@ func TestBulkReadsHoldUpNeitherLocksNorTheScheduler(t *testing.T) {
 		for i := range 5 {
 			f.mustAcquire(fmt.Sprint("lock ", i))
 		}
-		if r, _ := f.ReadJob(f.t.Context(), "job 239"); !r.Answered() || f.count(0, "ticks") > 120 {
+		if r, _ := f.Jobs().ReadJob(f.t.Context(), "job 239"); !r.Answered() || f.count(0, "ticks") > 120 {
 			t.Errorf("the scheduler's read came after %d others", f.count(0, "ticks"))
 		}
 		readers.Wait()
@@ -68,7 +68,7 @@ func TestAClaimDoesNotWaitForAReadOfItsJob(t *testing.T) {
 			}
 			return node.Node.Exec(ctx, b)
 		}
-		go f.ReadJob(f.t.Context(), "job")
+		go f.Jobs().ReadJob(f.t.Context(), "job")
 		synctest.Wait()
 		began := time.Now()
 		if f.mustAcquire("ql:job:job"); time.Since(began) != 0 {
@@ -113,7 +113,7 @@ func TestAFailedReadDoesNotCountAgainstTheNode(t *testing.T) {
 					return node.Node.Exec(ctx, b)
 				}
 				began := time.Now()
-				_, errs, _ := f.ReadTicks(f.t.Context(), "job", 1)
+				_, errs, _ := f.Jobs().ReadTicks(f.t.Context(), "job", 1)
 				if took := time.Since(began); len(errs) != 1 || took > timeout {
 					t.Errorf("got %v after %v, want an error within NodeTimeout", errs, took)
 				}
@@ -133,7 +133,7 @@ func TestAClientThatOnlyReadsStopsWaitingForADeadNode(t *testing.T) {
 		f.nodes[0].Faults().Partition(true)
 		began := time.Now()
 		for range 20 {
-			if r, err := f.ReadJob(f.t.Context(), "job"); !r.Answered() {
+			if r, err := f.Jobs().ReadJob(f.t.Context(), "job"); !r.Answered() {
 				t.Fatal(err)
 			}
 		}
@@ -150,7 +150,7 @@ func TestQueuedReadsOfASilentNodeFailWithinNodeTimeout(t *testing.T) {
 		var readers sync.WaitGroup
 		for range 200 {
 			readers.Go(func() {
-				_, errs, _ := f.ReadTicks(f.t.Context(), "job", ledger.MaxTicks)
+				_, errs, _ := f.Jobs().ReadTicks(f.t.Context(), "job", ledger.MaxTicks)
 				took := time.Since(began)
 				if len(errs) != 1 || !quorum.NoAnswerInTime(errs[0].Err) || took > timeout {
 					t.Errorf("got %v after %v, want a timeout", errs, took)
@@ -167,7 +167,7 @@ func TestReadsDoNotWaitForTheBacklogOfASlowMinority(t *testing.T) {
 		began := time.Now()
 		var readers sync.WaitGroup
 		for range 500 {
-			readers.Go(func() { f.ReadTicks(f.t.Context(), "job", ledger.MaxTicks) })
+			readers.Go(func() { f.Jobs().ReadTicks(f.t.Context(), "job", ledger.MaxTicks) })
 		}
 		if readers.Wait(); time.Since(began) > timeout {
 			t.Errorf("the reads took %v, want one NodeTimeout after the majority", time.Since(began))
@@ -187,7 +187,7 @@ func TestBatchesOfReadsShrinkAfterATimeout(t *testing.T) {
 		}
 		var readers sync.WaitGroup
 		for range 8 {
-			readers.Go(func() { f.ReadTicks(f.t.Context(), "job", ledger.MaxTicks) })
+			readers.Go(func() { f.Jobs().ReadTicks(f.t.Context(), "job", ledger.MaxTicks) })
 		}
 		readers.Wait()
 		time.Sleep(time.Second)

@@ -16,9 +16,9 @@ import (
 )
 
 // resultOf returns the result write for a run that started just now.
-func resultOf(job string) quorum.ResultWrite {
+func resultOf(job string) quorum.JobResult {
 	now := time.Now()
-	return quorum.ResultWrite{Job: job, Schedule: script.StoredSchedule{Keep: 20, Grace: time.Second,
+	return quorum.JobResult{Job: job, Schedule: script.StoredSchedule{Keep: 20, Grace: time.Second,
 		Description: "every day"},
 		Tick: now.UnixMilli(), Result: script.RunResult{Fencing: uint64(now.UnixMicro()), Attempt: 1,
 			Outcome: script.OutcomeOK, Began: now, Owner: "ql1:test/1"}}
@@ -35,7 +35,7 @@ func TestResultWriteIsBatchedWithTheRelease(t *testing.T) {
 				h := f.mustAcquire("ql:run:job").Hold
 				time.Sleep(time.Second)
 				before, began := len(node.batches()), time.Now()
-				f.WriteResult(resultOf("job"))
+				f.Jobs().WriteResult(resultOf("job"))
 				synctest.Wait() // anything that is not held back is in flight by now
 				f.release(h)
 				if took := time.Since(began); took != rtt {
@@ -53,7 +53,7 @@ func TestResultWriteIsBatchedWithTheRelease(t *testing.T) {
 func TestResultWriteAloneIsSentSoon(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		for i := range 200 {
-			f.WriteResult(resultOf("job " + string(rune('a'+i))))
+			f.Jobs().WriteResult(resultOf("job " + string(rune('a'+i))))
 		}
 		time.Sleep(2 * time.Millisecond)
 		for i := range f.nodes {
@@ -67,8 +67,8 @@ func TestResultWriteAloneIsSentSoon(t *testing.T) {
 // A read sees this client's earlier result writes, even if they were still queued.
 func TestReadSeesEarlierResultWrites(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
-		f.WriteResult(resultOf("job"))
-		h, errs, err := f.ReadTicks(f.t.Context(), "job", 5)
+		f.Jobs().WriteResult(resultOf("job"))
+		h, errs, err := f.Jobs().ReadTicks(f.t.Context(), "job", 5)
 		if len(h.Ticks) != 1 || h.Ticks[0].Status != ledger.StatusDone || errs != nil || err != nil {
 			t.Errorf("got %+v, %v, %v, want the run", h, errs, err)
 		}
@@ -79,9 +79,9 @@ func TestResultWritesAreRetriedForAMinute(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		node := f.nodes[1]
 		node.Faults().Down(true)
-		f.WriteResult(resultOf("early"))
+		f.Jobs().WriteResult(resultOf("early"))
 		time.Sleep(50 * time.Second)
-		f.WriteResult(resultOf("late"))
+		f.Jobs().WriteResult(resultOf("late"))
 		time.Sleep(20 * time.Second)
 		node.Faults().Down(false)
 		time.Sleep(5 * time.Second)
@@ -94,7 +94,7 @@ func TestResultWritesAreRetriedForAMinute(t *testing.T) {
 		node.SetHash("ql:h:ql:job:job", map[string]string{"e1": "9 1 ok 1 1 x\n"}, time.Hour)
 		n := resultOf("job")
 		n.Tick, n.Result.Fencing = 1, 8 // will be refused, which counts as an answer
-		f.WriteResult(n)
+		f.Jobs().WriteResult(n)
 		time.Sleep(5 * time.Second)
 		if got := node.Count("result") - before; got != 1 {
 			t.Errorf("a refused result write was sent %d times", got)
@@ -105,21 +105,21 @@ func TestResultWritesAreRetriedForAMinute(t *testing.T) {
 func TestConfirmedResultIsReadWithANodeDown(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		ctx, write := f.t.Context(), resultOf("job")
-		if ok, err := f.ConfirmResult(ctx, write); !ok {
+		if ok, err := f.CommitResult(ctx, write); !ok {
 			t.Fatalf("not confirmed: %v", err)
 		}
 		synctest.Wait()
 		f.nodes[0].Faults().Down(true)
-		r, err := f.ReadJob(ctx, "job")
+		r, err := f.Jobs().ReadJob(ctx, "job")
 		if reads := r.Tick(write.Tick, 0); err != nil || !r.Answered() || reads[0].Answered ||
 			!reads[1].Ended {
 			t.Errorf("got %+v, %v; want the result from the nodes that are up", reads, err)
 		}
-		if jobs, _, err := f.ReadJobs(ctx); err != nil || len(jobs) != 1 {
+		if jobs, _, err := f.Jobs().ReadJobs(ctx); err != nil || len(jobs) != 1 {
 			t.Errorf("got %+v, %v; want the job", jobs, err)
 		}
 		f.nodes[1].Faults().Down(true)
-		if ok, _ := f.ConfirmResult(ctx, write); ok {
+		if ok, _ := f.CommitResult(ctx, write); ok {
 			t.Error("confirmed by one of three nodes")
 		}
 	})
@@ -138,7 +138,7 @@ func TestEachNodesListOfJobsIsReadInPages(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		f.listJobs(0, 0, 2500)
 		f.listJobs(1, 2000, 3000)
-		seen, errs, err := f.JobNames(f.t.Context())
+		seen, errs, err := f.Jobs().JobNames(f.t.Context())
 		if len(seen) != 3000 || errs != nil || err != nil {
 			t.Errorf("got %d jobs, %v, %v, want 3000", len(seen), errs, err)
 		}
@@ -167,7 +167,7 @@ func TestEndlessJobListIsAnError(t *testing.T) {
 					}
 					return nil
 				}
-				_, errs, _ := f.JobNames(f.t.Context())
+				_, errs, _ := f.Jobs().JobNames(f.t.Context())
 				if len(errs) != 1 || !strings.Contains(errs[0].Err.Error(), want) {
 					t.Errorf("got %v, want %q", errs, want)
 				}
@@ -182,13 +182,13 @@ func TestReadJobsFailsForSilentNodesButNotForADamagedJob(t *testing.T) {
 		f.listJobs(0, 0, 600)
 		node.Set("ql:h:ql:job:job 0", "no hash", time.Hour)
 		node.SetHash("ql:h:ql:job:job 1", map[string]string{"low": "no number"}, time.Hour)
-		f.WriteResult(resultOf("job 99"))
-		jobs, errs, err := f.ReadJobs(f.t.Context())
+		f.Jobs().WriteResult(resultOf("job 99"))
+		jobs, errs, err := f.Jobs().ReadJobs(f.t.Context())
 		if len(jobs) != 600 || len(jobs[599].Ticks) != 1 || errs != nil || err != nil {
 			t.Errorf("got %d jobs, %v, %v, want all, and the tick of the last", len(jobs), errs, err)
 		}
 		node.OnExec(func(script string, _ []string) { node.Faults().Partition(script == "ticks") })
-		if jobs, errs, _ := f.ReadJobs(f.t.Context()); len(jobs) != 600 || len(errs) != 1 {
+		if jobs, errs, _ := f.Jobs().ReadJobs(f.t.Context()); len(jobs) != 600 || len(errs) != 1 {
 			t.Errorf("got %d jobs and %v, want all names and the node's error", len(jobs), errs)
 		}
 	})
@@ -196,12 +196,12 @@ func TestReadJobsFailsForSilentNodesButNotForADamagedJob(t *testing.T) {
 
 func TestWaitingTicksAreStoredAndCleared(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
-		<-f.WriteResult(resultOf("job"))
+		<-f.Jobs().WriteResult(resultOf("job"))
 		missed := []time.Time{time.Now().Add(-2 * time.Hour), time.Now().Add(-time.Hour)}
 		for _, want := range [][]time.Time{missed, nil} {
-			f.WriteWaiting("job", want[:len(want)/2], want[len(want)/2:]...)
+			f.Jobs().WriteWaiting("job", want[:len(want)/2], want[len(want)/2:]...)
 			time.Sleep(time.Second)
-			read, err := f.ReadJob(f.t.Context(), "job")
+			read, err := f.Jobs().ReadJob(f.t.Context(), "job")
 			got := append(read.Waiting(), read.WaitingForRun()...)
 			if err != nil || !slices.EqualFunc(got, want, time.Time.Equal) {
 				t.Errorf("got %v, %v; want %v", got, err, want)

@@ -14,14 +14,14 @@ func TestRosterHasTheReplicasThatAMajorityLists(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		join := func(id string, want map[string]string, wantAnswered bool) {
 			f.t.Helper()
-			got, answered := f.JoinRoster(f.t.Context(), id, "jobs of "+id, time.Minute)
+			got, answered := f.Jobs().JoinRoster(f.t.Context(), id, "jobs of "+id, time.Minute)
 			if !maps.Equal(got, want) || answered != wantAnswered {
 				f.t.Errorf("%s got %v, %t, want %v, %t", id, got, answered, want, wantAnswered)
 			}
 		}
 		join("a", nil, true)
 		join("b", map[string]string{"a": "jobs of a"}, true)
-		f.LeaveRoster("a")
+		f.Jobs().LeaveRoster("a")
 		synctest.Wait()
 		join("b", nil, true)
 		f.nodes[0].Faults().Partition(true)
@@ -38,7 +38,7 @@ func TestPeekReadsRunLocksOnlyOnRequest(t *testing.T) {
 		f.nodes[0].Set("ql:run:report", "ql1:test/1", time.Minute)
 		ticks := []quorum.TickID{{Job: "report", At: 1}, {Job: "report", At: 2}, {Job: "new", At: 1}}
 		for locks, holder := range map[bool]string{false: "", true: "ql1:test/1"} {
-			got, err := f.Peek(f.t.Context(), 0, ticks, locks)
+			got, err := f.Jobs().Peek(f.t.Context(), 0, ticks, locks)
 			if err != nil || got[0].Record.State != script.StateOnce || got[0].Holder != holder ||
 				got[1].Result.Fencing != 8 || got[2] != (script.Peek{}) {
 				f.t.Errorf("locks %t: got %+v, %v, want a record with holder %q, a result and nothing",

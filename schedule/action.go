@@ -69,12 +69,12 @@ func actionError(op, job string, err error) error {
 
 // read reads the nodes' time and then the job. It fails unless a majority answers.
 func (a *action) read(ctx context.Context) error {
-	nodes, errs, err := a.Engine.PollControls(ctx)
+	nodes, errs, err := a.Engine.Jobs().PollControls(ctx)
 	if err := a.ReadError(a.op, a.job, errs, err); err != nil {
 		return err
 	}
 	a.now = nodes.Now()
-	if a.snapshot, err = a.Engine.ReadJob(ctx, a.job); err != nil || !a.snapshot.Answered() {
+	if a.snapshot, err = a.Engine.Jobs().ReadJob(ctx, a.job); err != nil || !a.snapshot.Answered() {
 		return a.Error(a.op, a.job, bridge.Failure{Err: err})
 	}
 	a.history = a.snapshot.History()
@@ -96,7 +96,7 @@ func (a *action) askReplicas(ctx context.Context) error {
 	for wait := minAskInterval; time.Now().Before(giveUp); wait = min(2*wait, maxAskInterval) {
 		_ = a.write(ctx, control.NewQuestion(a.job, a.now)) // the reads report failing nodes
 		claim.Sleep(ctx, min(wait, time.Until(giveUp)))
-		answers, _, _ := a.Engine.ReadControls(ctx, control.AnswerKey(a.job))
+		answers, _, _ := a.Engine.Jobs().ReadControls(ctx, control.AnswerKey(a.job))
 		if err := a.read(ctx); err != nil || a.jobIsStored() || len(answers.Newest()) > 0 {
 			return err
 		}
@@ -127,7 +127,7 @@ func (a *action) nextPauseRecord() script.Control {
 // write stores a record under the client's Identity. It fails unless a majority has confirmed.
 func (a *action) write(ctx context.Context, record script.Control) error {
 	record.By = a.Identity
-	errs, err := a.Engine.WriteControls(ctx, record)
+	errs, err := a.Engine.Jobs().WriteControls(ctx, record)
 	if errors.Is(err, quorum.ErrControlsFull) {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}

@@ -89,7 +89,7 @@ func (f *conflictFleet) run(name string, hour int, jobs ...string) *replica {
 func (f *conflictFleet) hold(d time.Duration, conflict bool) {
 	f.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(10 * time.Second) {
-		if h, _, _ := f.reader.ReadTicks(f.Context(), "job", 1); h.Conflict.InForce() != conflict {
+		if h, _, _ := f.reader.Jobs().ReadTicks(f.Context(), "job", 1); h.Conflict.InForce() != conflict {
 			f.Fatalf("after %v: got %+v; want a conflict: %v", time.Since(f.began), h.Conflict, conflict)
 		}
 	}
@@ -97,7 +97,7 @@ func (f *conflictFleet) hold(d time.Duration, conflict bool) {
 
 // writeAsReleased stores a schedule as released versions do: without naming the replica.
 func (f *conflictFleet) writeAsReleased() {
-	f.reader.WriteResult(quorum.ResultWrite{Job: "job",
+	f.reader.Jobs().Announce(quorum.Announcement{Job: "job",
 		Schedule: script.StoredSchedule{Keep: 8, Description: "every minute"}})
 }
 

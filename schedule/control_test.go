@@ -316,7 +316,7 @@ func (f *fleet) writeTo(node int, record script.Control) {
 			n.Cut(c)
 		}
 	}
-	_, _ = bridge.Open(c).Engine.WriteControls(f.Context(), record)
+	_, _ = bridge.Open(c).Engine.Jobs().WriteControls(f.Context(), record)
 }
 
 func TestResumeOverridesAFailedPause(t *testing.T) {
@@ -899,7 +899,7 @@ func TestPauseIsRefusedWhenTooManyJobsArePaused(t *testing.T) {
 				ControlKey: script.ControlKey{Kind: script.ControlPause, Job: job},
 				Reason:     strings.Repeat("x", 200)})
 		}
-		_, _ = bridge.Open(op.c).Engine.WriteControls(f.Context(), others...)
+		_, _ = bridge.Open(op.c).Engine.Jobs().WriteControls(f.Context(), others...)
 		op.wantError(Pause(f.Context(), op.c, "job", strings.Repeat("x", 200)),
 			quorum.ErrControlsFull, "nothing was changed")
 		op.must(Resume(f.Context(), op.c, others[0].Job))

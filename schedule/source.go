@@ -69,12 +69,12 @@ func refresh(ctx context.Context, c *redlock.Client) error {
 	if err != nil {
 		return err
 	}
-	nodes, errs, err := access.Engine.PollControls(ctx)
+	nodes, errs, err := access.Engine.Jobs().PollControls(ctx)
 	if err := access.ReadError("refresh", "", errs, err); err != nil {
 		return err
 	}
 	record := source.NewRefresh(nodes.Now(), slices.Max(nodes.Stamps()))
 	record.By = access.Identity
-	errs, err = access.Engine.WriteControls(ctx, record)
+	errs, err = access.Engine.Jobs().WriteControls(ctx, record)
 	return access.ReadError("refresh", "", errs, err)
 }

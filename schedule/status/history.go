@@ -42,7 +42,7 @@ func (c *cache) readHistories(names []string, old histories) histories {
 		fresh.jobs[name] = h
 	}
 	var failed atomic.Bool
-	c.Engine.ReadStatuses(context.Background(), names, func(i int, read quorum.HistoryRead) {
+	c.Engine.Jobs().ReadStatuses(context.Background(), names, func(i int, read quorum.HistoryRead) {
 		answered := c.majorityAnswered(read.Errs, read.Err)
 		c.updateHistory(names[i], fresh.jobs[names[i]], read.History, answered)
 		if !answered {
@@ -57,7 +57,7 @@ func (c *cache) readHistories(names []string, old histories) histories {
 
 // readHistory updates the history of one job.
 func (c *cache) readHistory(ctx context.Context, name string, h *history) {
-	latest, errs, err := c.Engine.ReadStatus(ctx, name)
+	latest, errs, err := c.Engine.Jobs().ReadStatus(ctx, name)
 	c.updateHistory(name, h, latest, c.majorityAnswered(errs, err))
 }
 

@@ -83,7 +83,7 @@ func (c *cache) readList(old jobList) (list jobList, ok bool) {
 	if list.at.Sub(old.at).Abs() < time.Duration(len(old.jobs))*listAgePerName {
 		return old, true
 	}
-	seen, errs, err := c.Engine.JobNames(context.Background())
+	seen, errs, err := c.Engine.Jobs().JobNames(context.Background())
 	if ok = c.majorityAnswered(errs, err); !ok {
 		list.at = old.at
 		for _, j := range old.jobs {

@@ -164,7 +164,7 @@ func (a *action) pause(ctx context.Context) error {
 	}
 	a.report(actionLine{Outcome: outcomeRecorded, Pause: pause}, sentence)
 	a.out.text("A run in progress continues. To end the pause: %s\n", a.suggest("resume", a.job))
-	if bridge.Open(a.client).Engine.LacksAppendOnlyFile(ctx) {
+	if bridge.Open(a.client).Engine.Jobs().LacksAppendOnlyFile(ctx) {
 		a.out.text("The pause is on no disk, and ends if the nodes restart while no replica is" +
 			" running. To prevent that, set appendonly yes on a node.\n")
 	}

@@ -123,7 +123,7 @@ func (t *tool) jobs(ctx context.Context) error {
 	}
 	defer c.Close()
 	access := bridge.Open(c)
-	jobs, errs, err := access.Engine.ReadJobs(ctx)
+	jobs, errs, err := access.Engine.Jobs().ReadJobs(ctx)
 	err = access.ReadError("read jobs", "", errs, err)
 	if len(jobs) == 0 {
 		if err == nil {
@@ -215,7 +215,7 @@ func readJob(
 		return ledger.JobHistory{}, err
 	}
 	access := bridge.Open(c)
-	h, errs, err := access.Engine.ReadTicks(ctx, job, newest, at...)
+	h, errs, err := access.Engine.Jobs().ReadTicks(ctx, job, newest, at...)
 	return h, access.ReadError("read history", job, errs, err)
 }
 

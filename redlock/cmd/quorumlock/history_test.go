@@ -28,11 +28,11 @@ func recordRunWith(
 		t.Fatal(err)
 	}
 	defer engine.Close(t.Context())
-	engine.WriteResult(quorum.ResultWrite{Job: job, Tick: at.UnixMilli(),
+	engine.Jobs().WriteResult(quorum.JobResult{Job: job, Tick: at.UnixMilli(),
 		Schedule: script.StoredSchedule{Keep: 20, Grace: 30 * time.Second, Description: description},
 		Result: script.RunResult{Fencing: uint64(at.UnixMicro()), Attempt: 1, Outcome: outcome, Began: at,
 			Took: 3100 * time.Millisecond, Owner: "ql1:web-2:1/x", Err: failure}})
-	if _, _, err := engine.ReadTicks(t.Context(), job, 1); err != nil { // waits for the write
+	if _, _, err := engine.Jobs().ReadTicks(t.Context(), job, 1); err != nil { // waits for the write
 		t.Fatal(err)
 	}
 }

@@ -200,7 +200,7 @@ func (t *tool) checkNodesAreReady(ctx context.Context, c *redlock.Client) error 
 // nodesLackingPauses returns the nodes that answer but lack the newest pause record of some job.
 func nodesLackingPauses(ctx context.Context, c *redlock.Client) (names []string, err error) {
 	access := bridge.Open(c)
-	controls, errs, err := access.Engine.ReadControls(ctx)
+	controls, errs, err := access.Engine.Jobs().ReadControls(ctx)
 	if err := access.ReadError("lists", "", errs, err); err != nil {
 		return nil, err
 	}

@@ -48,7 +48,7 @@ func (s *tickSearch) read(ctx context.Context, c *redlock.Client) (err error) {
 		return err
 	}
 	access := bridge.Open(c)
-	h, errs, err := access.Engine.ReadStatus(ctx, s.job)
+	h, errs, err := access.Engine.Jobs().ReadStatus(ctx, s.job)
 	s.history, err = h, access.ReadError("read history", s.job, errs, err)
 	zones := ticktime.DecodeZones(h.Zones)
 	if len(zones) == 0 {

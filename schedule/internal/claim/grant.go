@@ -51,7 +51,7 @@ const MaxErrorLen = 200
 // run lock, so that both messages can share a batch.
 func (g *Grant) RecordResult(outcome string, began time.Time, took time.Duration, err error) {
 	if g.recorder.KeepsResults() {
-		g.sent = g.recorder.engine.WriteResult(g.resultWrite(outcome, began, took, err))
+		g.sent = g.recorder.engine.Jobs().WriteResult(g.resultWrite(outcome, began, took, err))
 	}
 }
 
@@ -67,8 +67,9 @@ func (g *Grant) AwaitResult() {
 // of the next call. It does not block.
 func (g *Grant) RecordRetry(failed int, next time.Time, err error) {
 	if g.recorder.KeepsResults() {
-		g.recorder.engine.WriteRetry(g.recorder.job, g.At.UnixMilli(), script.Retry{Fencing: g.Fencing,
-			Failed: failed, Next: next, Err: spec.Truncate(err.Error(), MaxErrorLen)})
+		g.recorder.engine.Jobs().WriteRetry(g.recorder.job, g.At.UnixMilli(), script.Retry{
+			Fencing: g.Fencing, Failed: failed, Next: next,
+			Err: spec.Truncate(err.Error(), MaxErrorLen)})
 	}
 }
 
@@ -91,7 +92,7 @@ func (g *Grant) ConfirmResult(
 ) {
 	write := g.resultWrite(outcome, began, took, err)
 	settled := func(ctx context.Context) bool {
-		confirmed, err := g.recorder.engine.ConfirmResult(ctx, write)
+		confirmed, err := g.recorder.engine.CommitResult(ctx, write)
 		return confirmed || err != nil
 	}
 	for !settled(context.WithoutCancel(ctx)) {
@@ -108,13 +109,13 @@ func (g *Grant) ConfirmResult(
 // resultWrite returns the message that stores a run result.
 func (g *Grant) resultWrite(
 	outcome string, began time.Time, took time.Duration, err error,
-) quorum.ResultWrite {
+) quorum.JobResult {
 	run := script.RunResult{Fencing: g.Fencing, Attempt: g.Attempt, Outcome: outcome, Began: began,
 		Took: took, Owner: g.owner}
 	if err != nil {
 		run.Err = spec.Truncate(err.Error(), MaxErrorLen)
 	}
-	return quorum.ResultWrite{Job: g.recorder.job, Schedule: g.recorder.stored, Tick: g.At.UnixMilli(),
+	return quorum.JobResult{Job: g.recorder.job, Schedule: g.recorder.stored, Tick: g.At.UnixMilli(),
 		Result: run}
 }
 

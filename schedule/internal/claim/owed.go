@@ -48,7 +48,7 @@ func (c *Claimer) ClaimOwed(
 
 // ranSince reports whether t or a later tick may have a run that seen lacks.
 func (c *Claimer) ranSince(ctx context.Context, t Tick, seen ledger.Runs) bool {
-	read, _ := c.Access.Engine.ReadJob(ctx, c.Job)
+	read, _ := c.Access.Engine.Jobs().ReadJob(ctx, c.Job)
 	return !read.Answered() || read.Runs().NewestToken(t.At) > seen.NewestToken(t.At)
 }
 

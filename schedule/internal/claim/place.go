@@ -46,7 +46,8 @@ func (c *Claimer) ResetPlace() {
 // firstMissed returns the first of the ticks that were missed in a row just before t, or else t's
 // time. It reads the nodes, so that a job's place survives a deploy or an edit.
 func (c *Claimer) firstMissed(ctx context.Context, t Tick) time.Time {
-	history, _, _ := c.Access.Engine.ReadTicks(ctx, c.Job, minHistory) // the place is only a hint
+	// The place is only a hint, so errors do not matter.
+	history, _, _ := c.Access.Engine.Jobs().ReadTicks(ctx, c.Job, minHistory)
 	first := t.At
 	for _, past := range history.Ticks { // newest first
 		switch {

@@ -45,6 +45,6 @@ func (f *Follower) answerQuestions(ctx context.Context, all records, host Host) 
 		}
 	}
 	if len(answers) > 0 {
-		_, _ = f.access.Engine.WriteControls(ctx, answers...)
+		_, _ = f.access.Engine.Jobs().WriteControls(ctx, answers...)
 	}
 }

@@ -70,7 +70,7 @@ func NewFollower(access bridge.Access, log *slog.Logger) *Follower {
 func (f *Follower) Start(host Host) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	f.syncs.start(func() time.Duration { return f.follow(ctx, host) })
-	unwatch := f.access.Engine.WatchControls(f.SyncSoon)
+	unwatch := f.access.Engine.Jobs().WatchControls(f.SyncSoon)
 	return func() {
 		unwatch()
 		f.syncs.stop()
@@ -110,7 +110,7 @@ func (f *Follower) follow(ctx context.Context, host Host) time.Duration {
 // It blocks until the nodes have answered or timed out, or until ctx ends. Failures are not logged:
 // the next sync retries, and the client reports unhealthy nodes.
 func (f *Follower) sync(ctx context.Context) bool {
-	nodes, errs, err := f.access.Engine.PollControls(ctx)
+	nodes, errs, err := f.access.Engine.Jobs().PollControls(ctx)
 	if f.access.ReadError("", "", errs, err) != nil {
 		return false
 	}
@@ -143,7 +143,7 @@ func (f *Follower) stampsChanged(nodes ledger.Controls) bool {
 // readAndRepair reads all records, makes the newest version of each the new copy, and writes back
 // what a node lacks. It reports whether a majority answered the read.
 func (f *Follower) readAndRepair(ctx context.Context, known records) bool {
-	nodes, errs, err := f.access.Engine.ReadControls(ctx)
+	nodes, errs, err := f.access.Engine.Jobs().ReadControls(ctx)
 	if f.access.ReadError("", "", errs, err) != nil {
 		return false
 	}
@@ -158,7 +158,7 @@ func (f *Follower) readAndRepair(ctx context.Context, known records) bool {
 	f.stamps = nodes.Stamps()
 	if len(lacking) > 0 {
 		f.stamps = slices.Repeat([]int64{unknownStamp}, len(nodes)) // the next sync checks again
-		f.access.Engine.RepairControls(ctx, lacking)
+		f.access.Engine.Jobs().RepairControls(ctx, lacking)
 	}
 	return true
 }

@@ -44,7 +44,7 @@ func withFixture(t *testing.T, test func(*fixture)) {
 func (f *fixture) write(kind script.ControlKind, record script.Control) script.Control {
 	f.Helper()
 	record.Kind, record.Job, record.By = kind, "job", "operator"
-	if errs, err := f.operator.WriteControls(f.Context(), record); err != nil || len(errs) > 0 {
+	if errs, err := f.operator.Jobs().WriteControls(f.Context(), record); err != nil || len(errs) > 0 {
 		f.Fatal(errs, err)
 	}
 	return record
@@ -65,7 +65,7 @@ func (f *fixture) restartEmpty() {
 }
 
 func (f *fixture) stored() records {
-	nodes, _, _ := f.operator.ReadControls(f.Context())
+	nodes, _, _ := f.operator.Jobs().ReadControls(f.Context())
 	return nodes.Newest()
 }
 
@@ -110,7 +110,7 @@ func TestEvictedResumeDoesNotBringThePauseBack(t *testing.T) {
 			resume := script.Control{ControlKey: script.ControlKey{Kind: script.ControlPause,
 				Job: "job" + strings.Repeat("s", 400*i)}, Version: time.Now().UnixMicro(), Since: 1,
 				Until: 2, Expires: time.Now().Add(quorum.ControlRetention).UnixMilli()}
-			if errs, err := f.operator.WriteControls(f.Context(), resume); errs != nil {
+			if errs, err := f.operator.Jobs().WriteControls(f.Context(), resume); errs != nil {
 				f.Fatal(errs, err)
 			}
 		}
@@ -135,7 +135,7 @@ func TestSyncWithoutChangesTakesOneRound(t *testing.T) {
 			do()
 			return time.Since(start)
 		}
-		round := measure(func() { _, _, _ = f.operator.PollControls(f.Context()) })
+		round := measure(func() { _, _, _ = f.operator.Jobs().PollControls(f.Context()) })
 		if took := measure(func() { f.follower.sync(f.Context()) }); took > round {
 			f.Errorf("the sync took %v, want one round of %v", took, round)
 		}

@@ -32,7 +32,7 @@ func (c *jobListCopier) copyTo(ctx context.Context, engine *quorum.Engine, poll 
 	if to == 0 || len(poll) == 1 || c.failures >= maxCopyFailures {
 		return
 	}
-	complete := engine.CopyJobList(ctx, to)
+	complete := engine.Jobs().CopyJobList(ctx, to)
 	if c.complete |= complete; complete != to {
 		c.failures++
 	}

@@ -89,7 +89,7 @@ func (l *conflictLog) check(ctx context.Context, jobs []*Job) {
 	slices.Sort(names)
 	for _, name := range names[:min(len(names), maxLoggedConflicts)] {
 		// After a failed read there is no conflict, and the next check reads again.
-		if h, _, _ := l.engine.ReadTicks(ctx, name, 1); h.Conflict.InForce() {
+		if h, _, _ := l.engine.Jobs().ReadTicks(ctx, name, 1); h.Conflict.InForce() {
 			l.warn(name, h.Conflict, len(names))
 			l.warned, l.nextWarning = true, now.Add(conflictLogInterval)
 		}

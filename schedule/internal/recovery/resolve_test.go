@@ -119,7 +119,7 @@ func TestStaleBacklogStartsNoAttempt(t *testing.T) {
 
 		engine, ticks := slow.Claimer.Access.Engine, []pastTick{{Tick: tick}}
 		classify := func(j *Job) backlog {
-			r, _ := engine.ReadJob(t.Context(), "job")
+			r, _ := engine.Jobs().ReadJob(t.Context(), "job")
 			j.state.suspects = map[int64]time.Time{tick.ID(): tick.At}
 			b := j.classify(r, allNodes, ticks, time.Now())
 			if !b.actionable() {
@@ -136,7 +136,7 @@ func TestStaleBacklogStartsNoAttempt(t *testing.T) {
 			t.Fatalf("got %d runs on the fast replica and %d on the slow one, want 1 and 0",
 				len(fastHost.grants), len(slowHost.grants))
 		}
-		history, _, err := engine.ReadTicks(t.Context(), "job", 1)
+		history, _, err := engine.Jobs().ReadTicks(t.Context(), "job", 1)
 		want := fastHost.grants[0].Fencing
 		if err != nil || !slices.ContainsFunc(history.Ticks, func(s ledger.TickStatus) bool {
 			return s.Status == ledger.StatusRunning && s.Replica == "fast" && s.Attempt == 2 && s.Token == want

@@ -163,7 +163,7 @@ func (s *Scanner) readBatch(
 	all := make([]ledger.Snapshot, len(jobs))
 	var wg sync.WaitGroup
 	for i, j := range jobs {
-		wg.Go(func() { all[i], _ = s.config.Access.Engine.ReadJob(ctx, j.name) })
+		wg.Go(func() { all[i], _ = s.config.Access.Engine.Jobs().ReadJob(ctx, j.name) })
 	}
 	wg.Wait()
 	retry := time.Now().Add(minScanInterval)

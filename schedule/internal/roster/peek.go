@@ -103,7 +103,7 @@ func (p peeker) askNode(
 		ctx, cancel = context.WithTimeout(ctx, p.patience)
 		defer cancel()
 	}
-	return p.engine.Peek(ctx, node, ticks, p.locks)
+	return p.engine.Jobs().Peek(ctx, node, ticks, p.locks)
 }
 
 // inDoubt reports whether another node should be asked. A commit goes to all nodes that vote, so a

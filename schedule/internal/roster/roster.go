@@ -74,14 +74,14 @@ func (r *Roster) Run(jobs func() []*Job) {
 			r.sync(id, current)
 		} else if listed {
 			r.view.Store(new(view))
-			r.access.Engine.LeaveRoster(id)
+			r.access.Engine.Jobs().LeaveRoster(id)
 		}
 		listed = len(current) > 0
 		select {
 		case <-time.After(wait):
 		case <-r.ctx.Done():
 			if listed {
-				r.access.Engine.LeaveRoster(id)
+				r.access.Engine.Jobs().LeaveRoster(id)
 			}
 			return
 		}
@@ -93,7 +93,7 @@ func (r *Roster) Run(jobs func() []*Job) {
 func (r *Roster) sync(id string, jobs []*Job) {
 	last := r.view.Load()
 	v := &view{at: time.Now(), own: summarize(jobs), added: last.added}
-	others, answered := r.access.Engine.JoinRoster(r.ctx, id, v.own.String(), lifetime)
+	others, answered := r.access.Engine.Jobs().JoinRoster(r.ctx, id, v.own.String(), lifetime)
 	if !answered && time.Since(last.at) < lifetime {
 		return
 	}
