@@ -66,7 +66,7 @@ func (s *service) putReminder(req *http.Request) (any, error) {
 	}
 	r := reminder{job: jobName("reminder", req), customer: req.PathValue("customer"),
 		title: req.FormValue("title"), due: due}
-	description, next, err := s.scheduler.Preview(s.reminderJob(r), 1)
+	description, next, err := s.scheduler.Preview(reminderJob(r), 1)
 	if err != nil {
 		return nil, invalid(withoutPrefix(err))
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/sqlcheckpoint"
 )
 
 // A service is one replica.
@@ -72,14 +73,14 @@ func (s *service) reportJob(r report) schedule.Job {
 	return schedule.Job{
 		Name: r.job, When: gocron.CronJob(r.crontab, false), Since: r.since,
 		Run: func(ctx context.Context, t schedule.Tick) error {
-			return s.send(ctx, t, r.customer, r.title)
+			return send(ctx, s.db, t, r.customer, r.title)
 		},
 		Options: []schedule.JobOption{schedule.WithZone(zone), schedule.WithSpread(time.Minute),
 			schedule.WithCatchUp(1, 12*time.Hour), schedule.WithTimeout(time.Minute)},
 	}
 }
 
-// A reminder is sent once.
+// A reminder is sent exactly once, however late.
 type reminder struct {
 	job, customer, title string
 	due                  time.Time
@@ -97,43 +98,50 @@ func (s *service) reminders(ctx context.Context, names ...string) (jobs []schedu
 		if err := rows.Scan(&r.job, &r.customer, &r.title, &r.due); err != nil {
 			return nil, err
 		}
-		jobs = append(jobs, s.reminderJob(r))
+		jobs = append(jobs, reminderJob(r))
 	}
 	return jobs, rows.Err()
 }
 
-func (s *service) reminderJob(r reminder) schedule.Job {
+func reminderJob(r reminder) schedule.Job {
 	return schedule.Job{
 		Name: r.job, When: gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(r.due)),
-		Run: func(ctx context.Context, t schedule.Tick) error { return s.remind(ctx, t, r) },
-		// No later tick does the work of a reminder. These options are safe because send is
-		// idempotent.
-		Options: []schedule.JobOption{
-			schedule.WithCatchUp(1, 24*time.Hour), schedule.WithCatchUpAfterRestart(),
-			schedule.WithAttempts(3), schedule.WithRetry(5, 5*time.Second),
-			schedule.WithTimeout(time.Minute),
-		},
+		Run: r.remind, Options: []schedule.JobOption{schedule.WithExactlyOnce()},
 	}
 }
 
-// remind sends a reminder and deletes it, unless the customer has moved it meanwhile.
-func (s *service) remind(ctx context.Context, t schedule.Tick, r reminder) error {
-	if err := s.send(ctx, t, r.customer, r.title); err != nil {
+// remind sends a reminder, and deletes it unless the customer has moved it meanwhile.
+func (r reminder) remind(ctx context.Context, t schedule.Tick) error {
+	tx := sqlcheckpoint.Tx(ctx)
+	if err := send(ctx, tx, t, r.customer, r.title); err != nil {
 		return err
 	}
-	_, err := s.db.ExecContext(ctx, `DELETE FROM reminders WHERE job = $1 AND due = $2`, r.job, r.due)
+	_, err := tx.ExecContext(ctx, `DELETE FROM reminders WHERE job = $1 AND due = $2`, r.job, r.due)
 	return err
 }
 
-// send puts one message for each tick into a customer's inbox, however often it is called.
-func (s *service) send(ctx context.Context, t schedule.Tick, customer, title string) error {
-	slog.Info("reports: sending", "job", t.Job, "tick", t.At, "attempt", t.Attempt, "retry", t.Retry)
-	_, err := s.db.ExecContext(ctx, `INSERT INTO inbox (customer, job, tick, title)
-		VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING`, customer, t.Job, t.At, title)
+// An executor is a *sql.DB or a *sql.Tx.
+type executor interface {
+	ExecContext(ctx context.Context, statement string, args ...any) (sql.Result, error)
+}
+
+// send puts a message into a customer's inbox.
+func send(ctx context.Context, db executor, t schedule.Tick, customer, title string) error {
+	slog.Info("reports: sending", "job", t.Job, "tick", t.At, "attempt", t.Attempt)
+	_, err := db.ExecContext(ctx, `INSERT INTO inbox (customer, job, tick, title)
+		VALUES ($1, $2, $3, $4)`, customer, t.Job, t.At, title)
 	return err
 }
 
-// missed is called on one replica for a tick that did not run, or whose result is unknown.
+// recordUsage records the period that ends with the tick, for billing.
+func recordUsage(ctx context.Context, t schedule.Tick) error {
+	slog.Info("reports: recording usage", "tick", t.At, "attempt", t.Attempt)
+	_, err := sqlcheckpoint.Tx(ctx).ExecContext(ctx, `INSERT INTO usage (since, until, reports)
+		SELECT $1, $2, count(*) FROM reports`, t.Previous, t.At)
+	return err
+}
+
+// missed is called on one replica for a report that did not run, or whose result is unknown.
 func missed(e schedule.TickEvent) {
 	slog.Error("reports: may not have been sent", "job", e.Tick.Job, "tick", e.Tick.At, "error", e.Err)
 }

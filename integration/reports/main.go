@@ -12,8 +12,9 @@
 //	curl -X DELETE $acme/reports/sales
 //	curl $acme/inbox
 //
-// PUT creates or edits. The status page is at /jobs/. LISTEN sets another address, and
-// QUORUMLOCK_PREFIX the prefix of the Redis keys. The service has no login, so put yours in front.
+// PUT creates or edits. The status page is at /jobs/. LISTEN sets another address,
+// QUORUMLOCK_PREFIX the prefix of the Redis keys, and USAGE_CRONTAB when usage is recorded.
+// The service has no login, so put yours in front.
 package main
 
 import (
@@ -32,10 +33,12 @@ import (
 	"time"
 	_ "time/tzdata" // for machines without time zones
 
+	"github.com/go-co-op/gocron/v2"
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/sqlcheckpoint"
 )
 
 func main() {
@@ -68,10 +71,7 @@ func run(ctx context.Context) error {
 		return fmt.Errorf("QUORUMLOCK_ADDRS or QUORUMLOCK_PREFIX: %w", err)
 	}
 	defer client.Close()
-	s := &service{db: db, client: client}
-	s.scheduler, err = schedule.New(client,
-		schedule.WithSource(s.jobs, 20*time.Second), schedule.WithConcurrency(10),
-		schedule.WithObserver(&schedule.Observer{Missed: missed}))
+	s, err := newService(db, client)
 	if err != nil {
 		return err
 	}
@@ -80,6 +80,27 @@ func run(ctx context.Context) error {
 		return fmt.Errorf("LISTEN: %w", err)
 	}
 	return s.serve(ctx, listener)
+}
+
+// newService returns a service whose scheduler is not started yet.
+func newService(db *sql.DB, client *redlock.Client) (*service, error) {
+	store, err := sqlcheckpoint.New(db, sqlcheckpoint.Config{Dialect: sqlcheckpoint.PostgreSQL})
+	if err != nil {
+		return nil, err
+	}
+	s := &service{db: db, client: client}
+	s.scheduler, err = schedule.New(client, schedule.WithCheckpoints(store),
+		schedule.WithSource(s.jobs, 20*time.Second), schedule.WithConcurrency(10),
+		schedule.WithObserver(&schedule.Observer{Missed: missed}))
+	if err != nil {
+		return nil, err
+	}
+	when := gocron.CronJob(cmp.Or(os.Getenv("USAGE_CRONTAB"), "@hourly"), true)
+	if _, err := s.scheduler.Add("usage", when, recordUsage,
+		schedule.WithExactlyOnce(), schedule.WithTimeout(15*time.Second)); err != nil {
+		return nil, fmt.Errorf("USAGE_CRONTAB: %w", err)
+	}
+	return s, nil
 }
 
 // serve runs jobs and answers requests until ctx is canceled. Then running jobs get 20 s to finish,

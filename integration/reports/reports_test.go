@@ -6,15 +6,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 )
 
 const (
-	sending = "reports: sending"
-	notSent = "reports: may not have been sent"
+	recording = "reports: recording usage"
+	sending   = "reports: sending"
+	notSent   = "reports: may not have been sent"
 
 	// A run may start this long after its row was changed; see docs/database.md.
 	staleFor = 10 * time.Second
@@ -22,14 +22,11 @@ const (
 
 // 1,000 reminders are due within 150 s of faults. The test takes four minutes, mostly waiting, and
 // is part of make integration SUITE=change.
-func TestEachReminderRunsOnceOrIsReported(t *testing.T) {
+func TestRemindersAreSentOnceAndReportsAtMostOnce(t *testing.T) {
 	t.Parallel()
 	s := newScene(t)
 	s.sendBadRequests()
-	// Every second reminder stays in the table, so that only the scheduler prevents a second run.
-	_, err := s.db.Exec(`CREATE RULE keep AS ON DELETE TO reminders
-		WHERE old.title = 'stays' DO INSTEAD NOTHING`)
-	s.check(err)
+	s.keepReminders()
 
 	start := time.Now().Add(20 * time.Second).Truncate(time.Second).UTC()
 	after := func(seconds int) time.Time { return start.Add(time.Duration(seconds) * time.Second) }
@@ -61,10 +58,7 @@ func TestEachReminderRunsOnceOrIsReported(t *testing.T) {
 		}
 	}
 	until(10)
-	s.restartRedis(true)
-	// Only the present replicas know which ticks the restart has interrupted; see "Ticks that are
-	// not reported" in docs/guarantees.md.
-	s.awaitOutcomes(owed, time.Now().Add(time.Second))
+	s.check(s.redis.Restart(true))
 	s.deploy()
 	until(55)
 	s.killDuringRun()
@@ -76,7 +70,7 @@ func TestEachReminderRunsOnceOrIsReported(t *testing.T) {
 	time.Sleep(time.Until(down.Add(time.Minute)))
 	s.check(s.database.Start(t.Context()))
 	until(123)
-	s.restartRedis(false)
+	s.check(s.redis.Restart(false))
 	until(140)
 	s.killDuringRun()
 	until(150)
@@ -86,8 +80,17 @@ func TestEachReminderRunsOnceOrIsReported(t *testing.T) {
 		job := fmt.Sprint("report:kept:", i)
 		owed[job] = s.send("PUT", job, "crontab=* * * * *&zone=UTC&title=new").Next[0]
 	}
-	s.awaitOutcomes(owed, time.Now().Add(time.Hour))
+	s.await("ticks to run or be reported", func() bool { return len(s.outcomes(owed)[silent]) == 0 })
 	s.judge(owed, changed)
+	s.judgeCommits()
+}
+
+// keepReminders leaves reminders with the title "stays" in the table, so that only the scheduler
+// prevents a second run.
+func (s *scene) keepReminders() {
+	_, err := s.db.Exec(`CREATE RULE keep AS ON DELETE TO reminders
+		WHERE old.title = 'stays' DO INSTEAD NOTHING`)
+	s.check(err)
 }
 
 // send sends a customer's request about a job to any replica.
@@ -152,33 +155,17 @@ func (s *scene) outcomes(owed map[string]time.Time) map[string][]string {
 	return jobs
 }
 
-// awaitOutcomes waits until each tick that is owed up to a time has run or was reported.
-func (s *scene) awaitOutcomes(owed map[string]time.Time, upTo time.Time) {
-	s.Helper()
-	s.await("ticks to run or be reported", func() bool {
-		return !slices.ContainsFunc(s.outcomes(owed)[silent],
-			func(job string) bool { return !owed[job].After(upTo) })
-	})
-}
-
 // judge checks each run in the logs, and prints the counts.
 func (s *scene) judge(owed, changed map[string]time.Time) {
-	again, previous := 0, map[string]line{}
+	previous := map[string]line{}
 	for _, l := range s.lines(sending) {
 		if at, ok := changed[l.Job]; ok && l.Time.Sub(at) > staleFor && !l.Tick.Equal(owed[l.Job]) {
 			s.Errorf("changed at %v, but ran at its old time: %s", at, l.text)
 		}
-		if l.Retry > 0 {
-			continue
-		}
+		// A reminder starts again after a rollback, so judgeCommits checks it.
 		key := fmt.Sprint(l.Job, l.Tick)
-		if first, ok := previous[key]; ok {
-			again++
-			interrupted := first.from.killed || slices.ContainsFunc(s.restarts,
-				func(at time.Time) bool { return at.After(first.Time) && at.Before(l.Time) })
-			if !interrupted || l.Attempt <= first.Attempt {
-				s.Errorf("ran twice:\n%s\n%s", first.text, l.text)
-			}
+		if first, ok := previous[key]; ok && strings.HasPrefix(l.Job, "report:") {
+			s.Errorf("ran twice:\n%s\n%s", first.text, l.text)
 		}
 		previous[key] = l
 	}
@@ -189,11 +176,29 @@ func (s *scene) judge(owed, changed map[string]time.Time) {
 		}
 		fmt.Printf("reports: %d reminders and %d reports %s\n",
 			count("reminder:"), count("report:"), outcome)
+		if outcome != ran && count("reminder:") > 0 || outcome == silent && count("report:") > 0 {
+			s.Errorf("%s: %q", outcome, outcomes[outcome])
+		}
 	}
-	fmt.Printf("reports: %d interrupted runs got another attempt\n", again)
-	// Only the ticks near the restart without data should be lost.
-	if len(outcomes[silent]) > 0 || len(outcomes[reported]) > len(owed)/4 {
-		s.Errorf("%s: %q; %d %s, want at most a quarter",
-			silent, outcomes[silent], len(outcomes[reported]), reported)
+}
+
+// awaitUsage waits until the usage job has committed the ticks that are due now.
+func (s *scene) awaitUsage() {
+	s.Helper()
+	now := time.Now()
+	s.await("the owed ticks", func() bool { return s.count("usage WHERE until >= $1", now) > 0 })
+}
+
+// judgeCommits checks that no message was sent twice, and that each tick of the usage job has
+// committed once, in order.
+func (s *scene) judgeCommits() {
+	s.awaitUsage()
+	twice := s.count("(SELECT FROM inbox GROUP BY job, tick HAVING count(*) > 1) AS repeated")
+	wrong := s.count(`(SELECT *, lag(until) OVER (ORDER BY id) AS previous FROM usage) AS periods
+		WHERE since <> previous OR until <> previous + '1 s'`)
+	fmt.Printf("reports: %d messages, %d twice; %d periods of usage from %d runs, %d out of sequence\n",
+		s.count("inbox"), twice, s.count("usage"), len(s.lines(recording)), wrong)
+	if twice+wrong > 0 {
+		s.Errorf("got %d messages twice and %d periods out of sequence, want none", twice, wrong)
 	}
 }

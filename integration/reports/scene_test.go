@@ -30,27 +30,24 @@ type scene struct {
 	database *postgres.Server
 	db       *sql.DB
 	replicas [3]*replica
-	restarts []time.Time // of Redis
 
 	mu  sync.Mutex // guards log
 	log []line
 }
 
 type replica struct {
-	slot   int
-	addr   string
-	cmd    *exec.Cmd
-	gone   chan struct{} // closed when the process has exited
-	killed bool
+	slot int
+	addr string
+	cmd  *exec.Cmd
+	gone chan struct{} // closed when the process has exited
 }
 
 // A line is one line of a replica's log.
 type line struct {
-	Time, Tick     time.Time
-	Msg, Job       string
-	Attempt, Retry int
-	from           *replica
-	text           string
+	Time, Tick time.Time
+	Msg, Job   string
+	from       *replica
+	text       string
 }
 
 func newScene(t *testing.T) *scene {
@@ -89,7 +86,8 @@ func (s *scene) start(slot int) {
 	r := &replica{slot: slot, addr: port.Addr(), gone: make(chan struct{}),
 		cmd: exec.CommandContext(s.Context(), s.binary)}
 	r.cmd.Env = []string{"DATABASE_URL=" + s.database.URL(), "QUORUMLOCK_ADDRS=" + s.redis.Addr(),
-		"LISTEN=" + r.addr, "GOMAXPROCS=1"} // idle threads cost processor time
+		"LISTEN=" + r.addr, "USAGE_CRONTAB=* * * * * *",
+		"GOMAXPROCS=1"} // idle threads cost processor time
 	log, err := r.cmd.StderrPipe()
 	s.check(err)
 	s.check(r.cmd.Start())
@@ -130,13 +128,13 @@ func (s *scene) saveLog() {
 		log = append(log, l.from.addr+" "+l.text+"\n"...)
 	}
 	s.check(os.MkdirAll("../../out", 0o777))
-	s.check(os.WriteFile("../../out/reports.log", log, 0o666))
-	s.Log("the replicas' log is in out/reports.log")
+	file := "out/reports-" + s.Name() + ".log"
+	s.check(os.WriteFile("../../"+file, log, 0o666))
+	s.Log("the replicas' log is in", file)
 }
 
 // kill replaces a replica after SIGKILL.
 func (s *scene) kill(r *replica) {
-	r.killed = true
 	s.check(r.cmd.Process.Kill())
 	s.start(r.slot)
 }
@@ -166,9 +164,11 @@ func (s *scene) deploy() {
 	}
 }
 
-func (s *scene) restartRedis(empty bool) {
-	s.restarts = append(s.restarts, time.Now())
-	s.check(s.redis.Restart(empty))
+// count returns the number of rows of a FROM clause.
+func (s *scene) count(from string, args ...any) (n int) {
+	s.Helper()
+	s.check(s.db.QueryRow("SELECT count(*) FROM "+from, args...).Scan(&n))
+	return n
 }
 
 // request returns the status and body of a replica's response, or 0 and an error's text.

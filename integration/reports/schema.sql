@@ -16,11 +16,26 @@ CREATE TABLE reminders (
     due      timestamptz NOT NULL
 );
 
--- The inbox stands in for email. Its key makes sending idempotent.
+-- The inbox stands in for email. No tick writes twice, so it needs no unique key.
 CREATE TABLE inbox (
     customer text NOT NULL,
     job      text NOT NULL,
     tick     timestamptz NOT NULL,
-    title    text NOT NULL,
-    PRIMARY KEY (customer, job, tick)
+    title    text NOT NULL
+);
+CREATE INDEX ON inbox (customer, tick);
+
+-- How many reports were set up in each period. The periods have no gap and no overlap.
+CREATE TABLE usage (
+    id      bigserial PRIMARY KEY,
+    since   timestamptz NOT NULL,
+    until   timestamptz NOT NULL,
+    reports bigint NOT NULL
+);
+
+-- From sqlcheckpoint.Store.Schema.
+CREATE TABLE quorumlock_checkpoints (
+    job     text PRIMARY KEY,
+    done_ms bigint NOT NULL,
+    next_ms bigint NOT NULL
 );

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/quorumlock/quorumlock/integration/internal/sleep"
@@ -28,7 +29,7 @@ const timeout = time.Minute
 type Server struct {
 	bin, dir, password string
 	port               *loopback.Port
-	stop               func() // ends the process and waits for it; nil before the first Start
+	stop               func(os.Signal) // ends the process and waits for it; nil before the first Start
 }
 
 // findPrograms returns the directory of initdb. Debian does not put it on PATH.
@@ -108,6 +109,8 @@ func (s *Server) Start(ctx context.Context) error {
 	running, interrupt := context.WithCancel(context.Background())
 	cmd := s.command(running, "postgres", "-D", "data", "-h", "127.0.0.1",
 		"-p", fmt.Sprint(s.port.Number()), "-c", "unix_socket_directories=")
+	signal := os.Interrupt
+	cmd.Cancel = func() error { return cmd.Process.Signal(signal) }
 	var log []byte
 	var exitErr error
 	exited := make(chan struct{})
@@ -117,7 +120,7 @@ func (s *Server) Start(ctx context.Context) error {
 		defer close(exited)
 		log, exitErr = cmd.CombinedOutput()
 	}()
-	s.stop = func() { interrupt(); <-exited }
+	s.stop = func(with os.Signal) { signal = with; interrupt(); <-exited }
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
@@ -138,9 +141,13 @@ func (s *Server) Start(ctx context.Context) error {
 // the process to exit, and does nothing if the server is stopped.
 func (s *Server) Stop() {
 	if s.stop != nil {
-		s.stop()
+		s.stop(os.Interrupt)
 	}
 }
+
+// Crash ends all processes of the server at once, without saving. Start then recovers from the
+// write-ahead log.
+func (s *Server) Crash() { s.stop(syscall.SIGQUIT) }
 
 // Close stops the server and removes its files.
 func (s *Server) Close() error {
