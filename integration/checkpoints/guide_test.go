@@ -34,7 +34,7 @@ func testGORM(f *fixture) {
 	bill := func(ctx context.Context, tick schedule.Tick) error {
 		tx := gormDB.WithContext(ctx)
 		tx.Statement.ConnPool = sqlcheckpoint.Tx(ctx)
-		return tx.Create(&Invoice{Until: tick.At}).Error
+		return tx.Create(&Invoice{Since: tick.Previous, Until: tick.At}).Error
 	}
 	for want, result := range []error{errors.New("failed"), nil} {
 		err := f.advance("job", func(ctx context.Context) error {

@@ -20,7 +20,7 @@ var (
 		" give the job WithExactlyOnce, and pass a checkpointtest.Store to WithCheckpoints")
 )
 
-// A Store keeps checkpoints in memory. It is safe for concurrent use.
+// A Store keeps checkpoints in memory. The zero value is empty. It is safe for concurrent use.
 type Store struct {
 	commit sync.Mutex // held while a transaction commits and its effects run
 

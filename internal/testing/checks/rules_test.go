@@ -31,7 +31,8 @@ type pkg struct {
 // layers lists the packages from top to bottom, as in docs/design.md. A package may depend only on
 // later ones. A package that is not listed belongs to the layer of its nearest parent directory.
 var layers = []string{
-	commandPath, "schedule/status", "schedule", "schedule/internal/source",
+	commandPath, "schedule/status", "schedule/sqlcheckpoint", "schedule/checkpointtest",
+	"schedule", "schedule/internal/source",
 	"schedule/internal/recovery", "schedule/internal/ticklog", "schedule/internal/claim",
 	"schedule/internal/roster",
 	"schedule/internal/control", "schedule/internal/spec", "schedule/internal/gocronx",
