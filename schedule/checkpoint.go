@@ -2,7 +2,6 @@ package schedule
 
 import (
 	"context"
-	"reflect"
 	"time"
 
 	"github.com/quorumlock/quorumlock/schedule/internal/once"
@@ -37,17 +36,6 @@ type CheckpointStore interface {
 	Advance(
 		ctx context.Context, job string, from, to Checkpoint, work func(context.Context) error,
 	) error
-}
-
-// WithCheckpoints sets the store for jobs with [WithExactlyOnce]. Use the same database and table
-// on all replicas.
-func WithCheckpoints(store CheckpointStore) Option {
-	return func(o *options) {
-		o.checkpoints = store
-		if v := reflect.ValueOf(store); store == nil || v.Kind() == reflect.Pointer && v.IsNil() {
-			o.errs = append(o.errs, invalid("WithCheckpoints: the store is nil"))
-		}
-	}
 }
 
 // A storeAdapter implements once.Store.

@@ -105,7 +105,7 @@ func NewLocker(c *redlock.Client, opts ...LockerOption) (*Locker, error) {
 	l := &Locker{access: access, grace: o.grace, window: claim.NewWindow(access.NodeTimeout),
 		tickLog:  ticklog.NewForLocker(access.Logger),
 		controls: control.NewFollower(access, access.Logger)}
-	l.unbound = unboundLocker{locker: l, spacing: o.spacing}
+	l.unbound = unboundLocker{access: access, now: l.now, spacing: o.spacing}
 	l.binding = binding{access: access, newClaimer: l.newClaimer}
 	l.recovery = newLockerRecovery(access, &l.binding, l.controls, l.tickLog, o)
 	return l, nil

@@ -29,7 +29,8 @@ var errSpacing = errors.New("too soon after the start of the previous run, see W
 // holds it, no replica runs the tick. Only the replica that started that run can see the
 // difference, so each replica remembers its last runs.
 type unboundLocker struct {
-	locker   *Locker
+	access   bridge.Access
+	now      func() time.Time
 	spacing  time.Duration
 	warnOnce sync.Once // for errSpacing
 
@@ -45,13 +46,12 @@ type lastRun struct {
 
 // lock takes the job's run lock, without waiting for a holder.
 func (u *unboundLocker) lock(ctx context.Context, job string) (gocron.Lock, error) {
-	l := u.locker
 	calledAt := time.Now()
-	lock, err := u.tryLock(ctx, job, calledAt.Add(min(l.access.TTL/2, maxStallWait)))
+	lock, err := u.tryLock(ctx, job, calledAt.Add(min(u.access.TTL/2, maxStallWait)))
 	if err == nil {
 		return u.start(ctx, job, lock, time.Since(calledAt))
 	}
-	tickErr := &claim.Error{Kind: ErrTickUndecided, Job: job, At: l.now(), Cause: err}
+	tickErr := &claim.Error{Kind: ErrTickUndecided, Job: job, At: u.now(), Cause: err}
 	if errors.Is(err, redlock.ErrHeld) {
 		tickErr.Kind = ErrTickTaken
 		switch running, tooSoon := u.blockedByLastRun(job, err); {
@@ -60,7 +60,7 @@ func (u *unboundLocker) lock(ctx context.Context, job string) (gocron.Lock, erro
 		case tooSoon:
 			tickErr.Kind, tickErr.Cause = ErrTickOverlap, fmt.Errorf("%w: %w", errSpacing, err)
 			u.warnOnce.Do(func() {
-				l.access.Logger.Warn("schedule: ticks skipped because the job's interval is shorter"+
+				u.access.Logger.Warn("schedule: ticks skipped because the job's interval is shorter"+
 					" than WithSpacing; call Locker.Bind or shorten WithSpacing",
 					"job", job, "spacing", u.spacing)
 			})
@@ -76,7 +76,7 @@ func (u *unboundLocker) tryLock(
 ) (*redlock.Lock, error) {
 	timedOut := func(e *redlock.NodeError) bool { return quorum.NoAnswerInTime(e) }
 	for {
-		lock, err := claim.TryLock(ctx, u.locker.access, keyspace.RunLock+job,
+		lock, err := claim.TryLock(ctx, u.access, keyspace.RunLock+job,
 			redlock.WithMinHold(u.spacing))
 		round, _ := errors.AsType[*redlock.RoundError](err)
 		transient := round != nil && errors.Is(err, redlock.ErrNoQuorum) &&
@@ -94,14 +94,13 @@ func (u *unboundLocker) tryLock(
 func (u *unboundLocker) start(
 	ctx context.Context, job string, lock *redlock.Lock, took time.Duration,
 ) (gocron.Lock, error) {
-	l := u.locker
-	at := l.now().Add(-took)
+	at := u.now().Add(-took)
 	if took <= u.spacing/4 {
-		go confirmTick(context.WithoutCancel(ctx), ctx, l.access, lock, at, 0)
+		go confirmTick(context.WithoutCancel(ctx), ctx, u.access, lock, at, 0)
 		u.addRun(job, lock)
 		return lock, nil
 	}
-	got := confirmTick(ctx, ctx, l.access, lock, at, u.spacing)
+	got := confirmTick(ctx, ctx, u.access, lock, at, u.spacing)
 	if got.Verdict == vote.HoldKept && lock.Remaining() > 0 {
 		u.addRun(job, lock)
 		return lateLock{Lock: lock, until: time.Now().Add(u.spacing)}, nil
@@ -112,8 +111,8 @@ func (u *unboundLocker) start(
 		kind, failure.Kind = ErrTickTaken, redlock.ErrHeld
 		failure.Detail = "another run started while the nodes did not answer"
 	}
-	return nil, &claim.Error{Kind: kind, Job: job, At: l.now(),
-		Cause: l.access.Error("lock", lock.Name(), failure)}
+	return nil, &claim.Error{Kind: kind, Job: job, At: u.now(),
+		Cause: u.access.Error("lock", lock.Name(), failure)}
 }
 
 // A lateLock is the lock of a run that has started late. It keeps the spacing from that start,

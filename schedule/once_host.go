@@ -50,16 +50,3 @@ func inTransaction(
 			}})
 	}
 }
-
-// startCheckpoints starts the loops of the jobs that were added before gocron started.
-func (r *registry) startCheckpoints() {
-	if r.checkpoints == nil {
-		return
-	}
-	r.life.background.Go(r.checkpoints.RecordFirstUse)
-	for _, j := range r.jobs.allJobs() {
-		if j.once != nil {
-			j.once.Start()
-		}
-	}
-}

@@ -115,7 +115,7 @@ func TestBackoffFreesItsSlot(t *testing.T) {
 	}{
 		"retried in a slot":                   {crontab: "1", calls: "[1 4]"},
 		"ticks meanwhile are skipped":         {crontab: "1,2,3", calls: "[1 4]", skips: 2},
-		"not lost without a lock":             {crontab: "1", opts: unlocked(time.Hour), calls: "[1 4]"},
+		"not lost without a lock":             {crontab: "1", opts: unlocked(110 * second), calls: "[1 4]"},
 		"waits only for Grace without a lock": {crontab: "1", opts: unlocked(second), calls: "[1]"},
 		"removed":                             {crontab: "1", then: func(r *replica) { _ = r.Remove("job") }, calls: "[1]"},
 		"shut down":                           {crontab: "1", then: func(r *replica) { _ = r.Shutdown(context.Background()) }, calls: "[1]"},

@@ -146,3 +146,16 @@ func (up *startup) finish() {
 		s.life.background.Go(func() { s.roster.Run(s.jobs.rosterJobs) })
 	}
 }
+
+// startCheckpoints starts the loops of the jobs that were added before gocron started.
+func (r *registry) startCheckpoints() {
+	if r.checkpoints == nil {
+		return
+	}
+	r.life.background.Go(r.checkpoints.RecordFirstUse)
+	for _, j := range r.jobs.allJobs() {
+		if j.once != nil {
+			j.once.Start()
+		}
+	}
+}

@@ -1,0 +1,38 @@
+package schedule
+
+import (
+	"context"
+	"time"
+)
+
+// Skip gives up the ticks that a job with [WithExactlyOnce] owes, up to and including a scheduled
+// time. They never run. To skip only the tick that blocks the job, pass JobInfo.Owed. Skip does
+// nothing if no such tick is owed, so calling it again is safe. Other replicas notice within a
+// minute.
+//
+// Skip blocks for two calls of the store, or until ctx ends. It fails if the database does, or
+// while a run has its transaction open; see [Cancel]. The error matches redlock.ErrInvalid if
+// through is in the future, if this replica has no such job, or if it has not started. It
+// matches redlock.ErrClosed after Shutdown.
+func (s *Scheduler) Skip(ctx context.Context, job string, through time.Time) error {
+	return actionError("skip", job, s.skip(ctx, job, through))
+}
+
+func (s *Scheduler) skip(ctx context.Context, job string, through time.Time) error {
+	j := s.jobs.findJob(job)
+	switch {
+	case ctx == nil:
+		return invalid("the context is nil")
+	case s.life.currentState() == stateShutDown:
+		return errShutDown
+	case !isClosed(s.life.gocronStarted):
+		return invalid("the scheduler was not started, or has not reached the nodes yet")
+	case j == nil:
+		return invalid("this replica has no such job")
+	case j.once == nil:
+		return invalid("the job lacks WithExactlyOnce, so it owes no ticks")
+	case through.After(s.clock.Now()):
+		return invalid("%v is in the future: only ticks that are due can be skipped", through)
+	}
+	return j.once.Skip(ctx, through)
+}
