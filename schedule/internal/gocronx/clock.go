@@ -16,8 +16,8 @@ const (
 	// minCorrection is the smallest error that the clock corrects. Smaller corrections would only
 	// add jitter.
 	minCorrection = 20 * time.Millisecond
-	// defaultSyncInterval is the longest time between two readings of the nodes' clocks. Every
-	// claim reads them. Without claims, the Clock sends a request just for the time. That request
+	// defaultSyncInterval is the longest time between two corrections. Every claim reads the nodes'
+	// clocks. Without claims or polls, the Clock sends a request just for the time. That request
 	// also starts the quarantine of a restarted node.
 	defaultSyncInterval = time.Minute
 )
@@ -68,14 +68,19 @@ func (c *Clock) now() time.Time {
 	if !c.synced {
 		return local.Time()
 	}
-	// The wall clock has moved against the monotonic clock, perhaps because of a suspension.
-	if shift := local.Wall - local.Mono - c.wallOffset; shift.Abs() > minCorrection {
+	if c.wallClockMoved(local) {
 		select {
 		case c.resync <- struct{}{}:
 		default:
 		}
 	}
 	return time.Unix(0, int64(local.Mono+c.offset))
+}
+
+// wallClockMoved reports whether the wall clock has moved against the monotonic clock since the last
+// Correct, perhaps because of a suspension. The caller must hold c.mu.
+func (c *Clock) wallClockMoved(local clock.Reading) bool {
+	return (local.Wall - local.Mono - c.wallOffset).Abs() > minCorrection
 }
 
 // Shift moves a synchronized clock by d without resetting its timers. Tests use it to make a
@@ -171,6 +176,14 @@ func (c *Clock) recentlyAnswered() bool {
 		c.access.Clock.Now().Since(c.answeredAt) <= c.SyncInterval+c.SyncInterval/10
 }
 
+// canUsePolls reports whether the times in the replies to health checks and polls of the control
+// records are enough for a correction. In-memory nodes get too few of those.
+func (c *Clock) canUsePolls() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.access.Engine.HasConnections() && c.synced && !c.wallClockMoved(c.access.Clock.Now())
+}
+
 // Sync asks the nodes for their time and corrects the clock. It returns the errors of the nodes
 // that failed, and blocks for at most NodeTimeout.
 func (c *Clock) Sync(ctx context.Context) (failed []quorum.NodeErr) {
@@ -190,6 +203,10 @@ func (c *Clock) Run(ctx context.Context) {
 		select {
 		case <-timer.C:
 			if c.recentlyAnswered() {
+				continue
+			}
+			if c.canUsePolls() {
+				c.Correct()
 				continue
 			}
 		case <-c.resync:

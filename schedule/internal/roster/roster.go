@@ -15,7 +15,7 @@ const (
 	// syncInterval is the time between two syncs. The second follows after firstInterval, so that
 	// replicas that start together soon know each other.
 	syncInterval, firstInterval = 10 * time.Second, time.Second
-	// lifetime is how long a replica stays listed. It allows for one failed sync.
+	// lifetime is how long a replica stays listed. It allows for one failed or skipped sync.
 	lifetime = 25 * time.Second
 	// MaxStaleness is how long other replicas may still count on one that has died.
 	MaxStaleness = lifetime + syncInterval
@@ -45,6 +45,14 @@ type view struct {
 	own   summary
 	added map[uint64]bool        // the digests of the jobs from Add that own covers
 	peers [rowGroup + 1][]uint64 // the IDs of other replicas, by bucket
+	small bool                   // a majority answered, and lists so few replicas that all watch every job
+}
+
+// lastsWhileIdle reports whether a replica without ticks and new jobs can skip a sync. It skips every
+// second one, and only in a small fleet, where no job depends on noticing a dead watcher. The sync
+// after firstInterval is never skipped.
+func (v *view) lastsWhileIdle() bool {
+	return v.small && time.Since(v.at).Round(syncInterval) == syncInterval
 }
 
 // New returns a Roster that knows no other replica until Run is called. It works until ctx ends.
@@ -63,7 +71,8 @@ func (r *Roster) Run(jobs func() []*Job) {
 	id, listed := strconv.FormatUint(r.id, 36), false
 	var usedAt time.Time
 	for wait := firstInterval; ; wait = syncInterval {
-		if r.used.Swap(false) || r.access.Engine.HasConnections() {
+		used := r.used.Swap(false)
+		if used || r.access.Engine.HasConnections() {
 			usedAt = time.Now()
 		}
 		var current []*Job
@@ -71,7 +80,9 @@ func (r *Roster) Run(jobs func() []*Job) {
 			current = jobs()
 		}
 		if len(current) > 0 {
-			r.sync(id, current)
+			if used || !r.view.Load().lastsWhileIdle() {
+				r.sync(id, current)
+			}
 		} else if listed {
 			r.view.Store(new(view))
 			r.access.Engine.Jobs().LeaveRoster(id)
@@ -97,6 +108,7 @@ func (r *Roster) sync(id string, jobs []*Job) {
 	if !answered && time.Since(last.at) < lifetime {
 		return
 	}
+	v.small = answered && len(others) < frontRanks
 	if v.own.digests != last.own.digests {
 		v.added = make(map[uint64]bool)
 		for _, j := range jobs {
