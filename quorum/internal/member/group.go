@@ -125,6 +125,7 @@ func (g *Group) IsFailing(node int) bool { return g.members[node].breaker.isOpen
 // Close sends the requests that are still queued, and closes the nodes' connections. It blocks
 // until that is done or ctx ends.
 func (g *Group) Close(ctx context.Context) error {
+	g.workers.dismiss()
 	for _, m := range g.members {
 		select {
 		case <-m.sender.drain():

@@ -59,7 +59,7 @@ func (g *Group) StartHealthChecks() {
 				l.Close()
 			}
 		}, listeners)
-		runtime.AddCleanup(g, func(w *workers) { close(w.collected) }, g.workers)
+		runtime.AddCleanup(g, (*workers).dismiss, g.workers)
 	}
 }
 

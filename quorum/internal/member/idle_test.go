@@ -82,7 +82,7 @@ func TestAWorkerStaysForAMinuteOnceAServerIsHealthy(t *testing.T) {
 		if a != b || b == c {
 			t.Errorf("got %s, %s and %s, want a new worker only for the last task", a, b, c)
 		}
-		close(g.workers.collected) // the bubble fails the test if the worker is left
+		g.workers.dismiss() // the bubble fails the test if the worker is left
 	})
 }
 
@@ -93,7 +93,7 @@ func TestAnIdleWorkerDoesNotKeepItsGroupAlive(t *testing.T) {
 		g.StartHealthChecks()
 		g.workers.stay.Store(true)
 		g.workers.run(func() { runtime.KeepAlive(g) })
-		return g.workers.collected
+		return g.workers.dismissed
 	}()
 	for deadline := time.Now().Add(workerStay / 2); time.Now().Before(deadline); {
 		runtime.GC()

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -21,15 +22,20 @@ const (
 //
 // An idle worker has no reference to the group, which can therefore be garbage collected.
 type workers struct {
-	idle      chan func() // idle workers receive from it
-	stopped   <-chan struct{}
-	collected chan struct{} // closed when the group has been garbage collected
-	stay      atomic.Bool   // see workerStay
+	idle        chan func() // idle workers receive from it
+	stopped     <-chan struct{}
+	dismissed   chan struct{}
+	dismissOnce sync.Once
+	stay        atomic.Bool // see workerStay
 }
 
 func newWorkers(stopped <-chan struct{}) *workers {
-	return &workers{idle: make(chan func()), stopped: stopped, collected: make(chan struct{})}
+	return &workers{idle: make(chan func()), stopped: stopped, dismissed: make(chan struct{})}
 }
+
+// dismiss ends the idle workers, when the group is closed or garbage collected. After Close the
+// collector's call does nothing, which matters because it is outside any synctest bubble.
+func (w *workers) dismiss() { w.dismissOnce.Do(func() { close(w.dismissed) }) }
 
 // run calls task on a worker, even after stopped is closed. It does not block.
 func (w *workers) run(task func()) {
@@ -57,7 +63,7 @@ func (w *workers) work(task *func()) {
 		case *task = <-w.idle:
 		case <-timeout.C:
 			return
-		case <-w.collected:
+		case <-w.dismissed:
 			return
 		case <-w.stopped:
 			return
