@@ -19,6 +19,7 @@ type cluster struct {
 	outages    []fault
 	members    []*replica
 	table      *table         // nil unless sourced
+	database   *database      // nil unless checkpointed
 	emptied    chan struct{}  // capacity 1; a node has restarted empty
 	over       chan struct{}  // closed when fault injection ends
 	background sync.WaitGroup // background goroutines, mostly of processes that are ending
@@ -55,7 +56,9 @@ func (sc *scenario) run(counts *counts, trace *seeded.Trace) []string {
 	for _, s := range cl.outages {
 		trace.Printf("network", "will fail from %v to %v", s.from.UTC(), s.to.UTC())
 	}
-	cl.startNodes()
+	if cl.startNodes(); sc.checkpointed {
+		return cl.runCheckpointed()
+	}
 	if sc.sourced {
 		cl.table = newTable(cl)
 	}

@@ -66,6 +66,11 @@
 // TestTicks, twice three hours in TestOperator, and otherwise six hours. The comment on TestTicks
 // explains how to run other seeds.
 //
+// TestExactlyOnce gives a job of Add, a row and reminders WithExactlyOnce, on one node and on three,
+// for 20 minutes. Besides the faults above, all nodes lose their data, the database fails, replicas
+// freeze and crash around COMMIT, and spreads change. It excuses nothing: after the faults end,
+// each tick has committed once, in order.
+//
 // TestElectors simulates five replicas that ask an Elector at every tick, and that resign, crash
 // and freeze close to ticks. It simulates 15 minutes with each of a few seeds.
 //

@@ -80,9 +80,10 @@ func newProcess(r *replica, generation int) *process {
 		panic(err)
 	}
 	p.client = opened.(*redlock.Client)
-	p.sched, err = schedule.New(p.client, append(p.options(), schedule.WithLogger(logger),
+	options := append(p.options(), schedule.WithLogger(logger),
 		schedule.WithObserver(&schedule.Observer{Skipped: cl.checker.onSkipped, Ended: p.onEnded,
-			Missed: p.onMissed}))...)
+			Missed: p.onMissed}))
+	p.sched, err = schedule.New(p.client, append(options, p.databaseOptions()...)...)
 	if err != nil {
 		panic(err)
 	}
@@ -90,6 +91,9 @@ func newProcess(r *replica, generation int) *process {
 	cl.trace.Printf(p.name, "starts with a clock offset of %v", time.Duration(p.clock.offset.Load()))
 	for _, j := range r.config {
 		p.add(j)
+	}
+	if cl.checkpointed {
+		connection{p}.addBill()
 	}
 	p.sched.Start()
 	return p

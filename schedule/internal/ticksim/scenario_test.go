@@ -45,6 +45,8 @@ type scenario struct {
 	operated  bool          // an operator acts on the jobs, and faults are more frequent
 	waiting   bool          // ticks wait for long runs; see wait_test.go
 	evicts    string        // the nodes' maxmemory-policy, if they evict; see eviction_test.go
+
+	checkpointed bool // all jobs have WithExactlyOnce; see once_test.go
 }
 
 // Each part of a scenario has its own stream of rand.PCG, so that the parts are independent.

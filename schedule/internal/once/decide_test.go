@@ -1,0 +1,119 @@
+package once
+
+import (
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+)
+
+const ms, day = time.Millisecond, 24 * 60
+
+// minute returns a time in minutes after the start of the year 2000.
+func minute(n int) time.Time { return time.Date(2000, 1, 1, 0, n, 0, 0, time.UTC) }
+
+func specOf(t *testing.T, when gocron.JobDefinition) spec.Spec {
+	t.Helper()
+	sp, err := spec.New(when, time.UTC, minute(-100*day), spec.Bounds{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return sp
+}
+
+func plain(at int, status ledger.Status) ledger.Run {
+	return ledger.Run{TickStatus: ledger.TickStatus{At: minute(at), Status: status}}
+}
+
+// Unless a case changes it, the job ticks every ten minutes, is done through minute 10, and was
+// added at minute 35. It is now minute 45.
+func TestDecide(t *testing.T) {
+	t.Parallel()
+	const done, failed, skipped = ledger.StatusDone, ledger.StatusFailed, ledger.StatusSkipped
+	ours, manual := plain(20, failed), plain(25, done)
+	ours.HasCheckpoint, manual.Manual = true, true
+	stored := func(done, next time.Time) func(*facts) {
+		return func(f *facts) { f.checkpoint = Checkpoint{done, next} }
+	}
+	ran := func(delay time.Duration, runs ...ledger.Run) func(*facts) {
+		return func(f *facts) { f.plan.delay, f.runs = delay, runs }
+	}
+	tried := func(at, retryAt int) func(*facts) {
+		return func(f *facts) { f.attempts = attempts{at: minute(at), retryAt: minute(retryAt)} }
+	}
+	do := func(a action, at int) decision { return decision{action: a, at: minute(at)} }
+	adopts := func(through int) decision {
+		return decision{adopt, minute(20), Checkpoint{minute(through).Add(ms), minute(through + 10)}}
+	}
+	for name, c := range map[string]struct {
+		change func(*facts)
+		want   decision
+	}{
+		"the oldest tick runs first": {ran(0), do(run, 20)},
+		"a backlog has no age limit": {stored(minute(-90*day-10), minute(-90*day)), do(run, -90*day)},
+		"nothing is due":             {stored(minute(40), minute(50)), do(rest, 50)},
+		"a spread delays the tick":   {ran(26 * time.Minute), do(rest, 20)},
+		"a spread keeps the tick":    {ran(25 * time.Minute), do(run, 20)},
+		"paused":                     {func(f *facts) { f.paused = true }, do(awaitResume, 20)},
+		"the nodes are far ahead":    {func(f *facts) { f.localNow = minute(18) }, do(awaitClock, 20)},
+		"the nodes are a bit ahead":  {func(f *facts) { f.localNow = minute(19) }, do(run, 20)},
+		"in a backoff":               {tried(20, 46), do(backOff, 20)},
+		"after a backoff":            {tried(20, 45), do(run, 20)},
+		"another tick's backoff":     {tried(10, 46), do(run, 20)},
+		"a later Since drops ticks":  {func(f *facts) { f.plan.since = minute(30) }, do(run, 30)},
+		"new times keep a backlog":   {stored(minute(3), minute(23)), do(run, 30)},
+		"new times do not reach back": {stored(minute(3), minute(63)),
+			decision{setNext, minute(40), Checkpoint{minute(3), minute(40)}}},
+		"an operator has skipped a tick": {stored(minute(20).Add(ms), minute(20)),
+			decision{setNext, minute(30), Checkpoint{minute(20).Add(ms), minute(30)}}},
+		"the schedule has ended": {func(f *facts) { f.plan.spec.Bounds.StopAt = minute(20) },
+			decision{action: rest, at: gocronx.Never}},
+
+		"plain runs count":         {ran(0, plain(20, done), plain(30, failed)), adopts(30)},
+		"so do pruned ones":        {ran(0, plain(40, done)), adopts(40)},
+		"but not earlier ones":     {ran(0, plain(10, done)), do(run, 20)},
+		"nor manual ones":          {ran(0, manual), do(run, 20)},
+		"nor a missed tick":        {ran(0, plain(20, ledger.StatusMissed)), do(run, 20)},
+		"nor after our failure":    {ran(0, ours, plain(30, done)), do(run, 20)},
+		"nor after a skipped tick": {ran(0, plain(20, skipped), plain(30, done)), do(run, 20)},
+		"plain runs with a spread": {ran(13*time.Minute, plain(33, done)), adopts(20)},
+		"they get a head start":    {ran(25*time.Minute, plain(35, done)), do(awaitPlain, 20)},
+	} {
+		f := facts{checkpoint: Checkpoint{minute(10), minute(20)}, now: minute(45), localNow: minute(45),
+			plan: plan{spec: specOf(t, gocron.DurationJob(10*time.Minute)), added: minute(35)}}
+		c.change(&f)
+		if got := decide(f); got.action != c.want.action || !got.at.Equal(c.want.at) ||
+			!got.to.equal(c.want.to) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestFirstTickOfANewJob(t *testing.T) {
+	t.Parallel()
+	hourly := specOf(t, gocron.DurationJob(time.Hour))
+	reminder := func(at int) spec.Spec {
+		return specOf(t, gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(minute(at))))
+	}
+	for name, c := range map[string]struct {
+		plan plan
+		want time.Time
+	}{
+		"of Add":             {plan{spec: hourly}, minute(60)},
+		"still delayed":      {plan{spec: hourly, delay: 10 * time.Minute}, minute(0)},
+		"from Since":         {plan{spec: hourly, since: minute(-120)}, minute(-120)},
+		"at most six days":   {plan{spec: hourly, since: minute(-9 * day)}, minute(-6*day + 60)},
+		"from the first use": {plan{spec: hourly, since: minute(-day), firstUse: minute(-5)}, minute(0)},
+		"a late reminder":    {plan{spec: reminder(-day)}, minute(-day)},
+		"an old reminder":    {plan{spec: reminder(-7 * day)}, gocronx.Never},
+	} {
+		c.plan.added = minute(5)
+		if got := c.plan.oldest(c.plan.initial()); !got.Equal(c.want) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,217 @@
+package once_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+)
+
+var errBroken = errors.New("broken")
+
+type (
+	runFunc  = func(context.Context, schedule.Tick) error
+	workFunc = func(context.Context) error
+)
+
+// minute returns a time in minutes after the start of a synctest bubble.
+func minute(n float64) time.Time {
+	return time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).Add(time.Duration(n * float64(time.Minute)))
+}
+
+func until(n float64) { time.Sleep(time.Until(minute(n))); synctest.Wait() }
+
+// A service is one node, a database and replicas, in virtual time. It is their CheckpointStore.
+type service struct {
+	*testing.T
+	nodes    *redlocktest.Quorum
+	operator *redlock.Client
+	store    *checkpointtest.Store
+	replicas []*schedule.Scheduler
+
+	// Tests set these before the first replica starts.
+	pool    chan struct{} // the connections; nil: no limit
+	hook    func(ctx context.Context, job string, advance func() error) error
+	options []schedule.Option
+
+	loads, lookups, transactions atomic.Int64
+
+	mu             sync.Mutex // guards the fields below
+	added, rows    map[string]schedule.Job
+	calls, commits map[string][]schedule.Tick
+}
+
+func inBubble(t *testing.T, test func(*service)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &service{T: t, nodes: redlocktest.Start(t, 1), store: checkpointtest.New(),
+			added: map[string]schedule.Job{}, rows: map[string]schedule.Job{},
+			calls: map[string][]schedule.Tick{}, commits: map[string][]schedule.Tick{}}
+		s.operator = s.client()
+		defer s.stop()
+		time.Sleep(time.Second)
+		test(s)
+	})
+}
+
+func (s *service) must(err error) {
+	if s.Helper(); err != nil {
+		s.Fatal(err)
+	}
+}
+
+func (s *service) client() *redlock.Client {
+	c, err := s.nodes.Client(redlock.Config{Identity: fmt.Sprint("web-", len(s.replicas)),
+		Logger: slog.New(slog.DiscardHandler)})
+	s.must(err)
+	return c
+}
+
+// start starts n replicas, and returns the last.
+func (s *service) start(n int) *schedule.Scheduler {
+	for range n {
+		r, err := schedule.New(s.client(), append(s.options, schedule.WithCheckpoints(s),
+			schedule.WithSource(s.source, time.Hour))...)
+		s.must(err)
+		for _, j := range s.added {
+			_, err := r.Add(j.Name, j.When, j.Run, j.Options...)
+			s.must(err)
+		}
+		r.Start()
+		s.replicas = append(s.replicas, r)
+	}
+	return s.replicas[len(s.replicas)-1]
+}
+
+// stop stops all replicas, and cancels their runs.
+func (s *service) stop() {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	for _, r := range s.replicas {
+		_ = r.Shutdown(ctx)
+	}
+}
+
+// define puts a job with WithExactlyOnce into s.added or s.rows. run may be nil.
+func (s *service) define(
+	in map[string]schedule.Job, name string, when gocron.JobDefinition, run runFunc,
+	opts ...schedule.JobOption,
+) {
+	record := func(all map[string][]schedule.Tick, tick schedule.Tick) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		all[name] = append(all[name], tick)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	in[name] = schedule.Job{Name: name, When: when, Since: time.Now(),
+		Options: append(opts, schedule.WithExactlyOnce()),
+		Run: func(ctx context.Context, tick schedule.Tick) error {
+			record(s.calls, tick)
+			if checkpointtest.OnCommit(ctx, func() { record(s.commits, tick) }) != nil {
+				record(s.commits, tick) // the test has removed the option
+			}
+			if run == nil {
+				return nil
+			}
+			return run(ctx, tick)
+		}}
+}
+
+func every(minutes time.Duration) gocron.JobDefinition {
+	return gocron.DurationJob(minutes * time.Minute)
+}
+
+func takes(d time.Duration, err error) runFunc {
+	return func(ctx context.Context, _ schedule.Tick) error { claim.Sleep(ctx, d); return err }
+}
+
+func (s *service) callsOf(job string) []schedule.Tick {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.calls[job]
+}
+
+// wantCommits checks the minutes of the scheduled ticks that have committed, and their order.
+func (s *service) wantCommits(job string, want ...float64) {
+	s.Helper()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var got []float64
+	for _, tick := range s.commits[job] {
+		if !tick.Manual {
+			got = append(got, tick.At.Sub(minute(0)).Minutes())
+		}
+	}
+	if !slices.Equal(got, want) {
+		s.Fatalf("%s: got commits at the minutes %v, want %v", job, got, want)
+	}
+}
+
+// query counts a call of the database, and holds a connection during it.
+func (s *service) query(ctx context.Context, count *atomic.Int64, f func() error) error {
+	if count.Add(1); s.pool != nil {
+		select {
+		case s.pool <- struct{}{}:
+			defer func() { <-s.pool }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	claim.Sleep(ctx, time.Millisecond)
+	return f()
+}
+
+func (s *service) source(ctx context.Context, names ...string) (jobs []schedule.Job, err error) {
+	err = s.query(ctx, &s.lookups, func() error {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if len(names) == 0 {
+			jobs = slices.Collect(maps.Values(s.rows))
+		}
+		for _, name := range names {
+			if j, ok := s.rows[name]; ok {
+				jobs = append(jobs, j)
+			}
+		}
+		return nil
+	})
+	return jobs, err
+}
+
+func (s *service) Load(
+	ctx context.Context, initial map[string]schedule.Checkpoint,
+) (found map[string]schedule.Checkpoint, err error) {
+	if len(initial) > 500 {
+		s.Errorf("got a Load of %d jobs, want at most 500", len(initial))
+	}
+	err = s.query(ctx, &s.loads, func() error { found, err = s.store.Load(ctx, initial); return err })
+	return found, err
+}
+
+func (s *service) Advance(
+	ctx context.Context, job string, from, to schedule.Checkpoint, work workFunc,
+) error {
+	advance := func() error { return s.store.Advance(ctx, job, from, to, work) }
+	if s.hook == nil {
+		return s.query(ctx, &s.transactions, advance)
+	}
+	return s.query(ctx, &s.transactions, func() error { return s.hook(ctx, job, advance) })
+}
+
+func (s *service) MaxTransactions() int { return min(cap(s.pool), max(cap(s.pool)-1, 1)) }

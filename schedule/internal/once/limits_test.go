@@ -1,0 +1,109 @@
+package once_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/long"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+func TestBlockedJobsLeaveRoomForOthers(t *testing.T) {
+	for name, c := range map[string]struct {
+		locked      bool // by the transaction of a stalled replica; otherwise the jobs fail slowly
+		connections int
+	}{"locked": {true, 100}, "failing": {false, 100}, "locked, small pool": {true, 3},
+		"failing, small pool": {false, 3}} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(s *service) {
+				s.pool = make(chan struct{}, c.connections)
+				s.hook = func(ctx context.Context, job string, advance func() error) error {
+					if c.locked && job != "healthy" {
+						<-ctx.Done()
+					}
+					return advance()
+				}
+				for i := range 12 {
+					s.define(s.added, fmt.Sprint(i), every(1), func(ctx context.Context, t schedule.Tick) error {
+						return takes(time.Duration(t.Attempt-1)*time.Hour+1, errBroken)(ctx, t)
+					})
+				}
+				s.define(s.rows, "healthy", every(3), nil)
+				s.start(1)
+				until(3.01)
+				s.wantCommits("healthy", 3)
+				until(6.01)
+				s.wantCommits("healthy", 3, 6)
+			})
+		})
+	}
+}
+
+func TestSmallPoolThatTheSourceSharesIsEnough(t *testing.T) {
+	for _, connections := range []int{1, 2} {
+		t.Run(fmt.Sprint(connections), func(t *testing.T) {
+			inBubble(t, func(s *service) {
+				s.pool = make(chan struct{}, connections)
+				for i := range 12 {
+					s.define(s.rows, fmt.Sprint(i), every(5), takes(15*time.Second, nil))
+				}
+				s.start(1)
+				until(9.9)
+				for name := range s.rows {
+					s.wantCommits(name, 5)
+				}
+				if got := s.transactions.Load(); got != 12 {
+					s.Errorf("got %d transactions, want 12", got)
+				}
+			})
+		})
+	}
+}
+
+func TestTickCostsOneTransactionAndAtMostOneQuery(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		rows   bool
+		spread time.Duration
+	}{"added": {false, 30 * time.Second}, "rows": {true, time.Second}} {
+		t.Run(name, func(t *testing.T) {
+			jobs := int64(long.Size(10_000, 150))
+			inBubble(t, func(s *service) {
+				until(4.7)
+				in := map[bool]map[string]schedule.Job{false: s.added, true: s.rows}[c.rows]
+				for i := range jobs {
+					s.define(in, fmt.Sprint(i), every(5), takes(20*time.Millisecond, nil),
+						schedule.WithSpread(c.spread))
+				}
+				s.start(3)
+				until(5.8)
+				for name := range in {
+					s.wantCommits(name, 5)
+				}
+				transactions, loads, lookups := s.transactions.Load(), s.loads.Load(), s.lookups.Load()
+				s.Logf("%d ticks and the start: %d transactions, %d loads, %d queries of the source",
+					jobs, transactions, loads, lookups)
+				if transactions != jobs || loads+lookups > jobs || loads > 20+jobs/20 {
+					s.Error("want one transaction and at most one query for each tick, and few loads")
+				}
+			})
+		})
+	}
+}
+
+func TestJobWithoutTheOptionNeverUsesTheStore(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.define(s.added, "plain", every(5), nil)
+		j := s.added["plain"]
+		j.Options = nil
+		s.added["plain"] = j
+		s.start(1)
+		until(11)
+		s.wantCommits("plain", 5, 10)
+		if got := s.loads.Load() + s.transactions.Load(); got != 1 {
+			s.Errorf("got %d calls of the store, want only the one that records its first use", got)
+		}
+	})
+}
