@@ -9,10 +9,11 @@
 // It is a separate module and imports only the OpenTelemetry API. The application provides the SDK
 // and the exporters; without them nothing is recorded. Each part works independently:
 //
-//	Locks  for redlock.Config.Observer   quorumlock.lock.*, quorumlock.round.duration
-//	Ticks  for schedule.WithObserver     quorumlock.tick.*
-//	Run    around a job's function       a span for each run or retry
-//	Watch  with a client                 quorumlock.node.*, quorumlock.quorum.size
+//	Locks      for redlock.Config.Observer   quorumlock.lock.*, quorumlock.round.duration
+//	Ticks      for schedule.WithObserver     quorumlock.tick.*
+//	Run        around a job's function       a span for each run or retry
+//	Watch      with a client                 quorumlock.node.*, quorumlock.quorum.size
+//	WatchJobs  with a scheduler              quorumlock.job.owed.*
 //
 // The metrics describe only this process. Alert on the state of a job across all replicas, which
 // Metrics in package schedule/status reports. docs/monitoring.md lists both sets of metrics.

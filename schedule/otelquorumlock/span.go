@@ -46,6 +46,7 @@ func (t *Telemetry) startSpan(
 	ctx context.Context, tick schedule.Tick,
 ) (context.Context, trace.Span) {
 	now, job := time.Now(), distinctName(tick.Job)
+	tick.Previous = time.Time{} // the observer's Tick lacks it
 	stored, _ := t.claims.Load(tick)
 	claim, observed := stored.(time.Duration)
 	began := trace.WithTimestamp(now.Add(-claim))

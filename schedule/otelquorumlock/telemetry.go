@@ -26,6 +26,7 @@ type Telemetry struct {
 	locks lockMetrics
 	ticks tickMetrics
 	nodes nodeMetrics
+	owed  owedMetrics
 
 	quorums quorumNames
 
@@ -47,7 +48,7 @@ func New(opts ...Option) (*Telemetry, error) {
 		meter: in.meter, tracer: o.tracers.Tracer(ScopeName),
 		logger: o.logger, hideErrors: o.hideErrors,
 		locks: newLockMetrics(in), ticks: newTickMetrics(in), nodes: newNodeMetrics(in),
-		quorums: quorumNames{taken: make(map[string]bool)},
+		owed: newOwedMetrics(in), quorums: quorumNames{taken: make(map[string]bool)},
 	}
 	if err := errors.Join(in.errs...); err != nil {
 		return nil, fmt.Errorf("otelquorumlock: creating the instruments: %w", err)

@@ -40,8 +40,11 @@ type Driver struct {
 	phase  time.Duration // of the idle loads, so that replicas do not load together
 
 	// A tick takes a place in these pools before its slot.
+	failing      *slots.Pool // if several attempts have failed
 	retries      *slots.Pool // if an attempt has failed
 	transactions *slots.Pool // nil unless the Store allows fewer transactions than there are slots
+
+	moves *slots.Pool // for transactions without a run; a deploy can change the times of all jobs
 
 	started  atomic.Pointer[clock.Reading] // nil before Start
 	firstUse atomic.Pointer[time.Time]     // of the Store; nil until it is loaded
@@ -58,7 +61,8 @@ func NewDriver(config Config) *Driver {
 	if limit := config.Store.MaxTransactions(); 0 < limit && limit < size {
 		size, d.transactions = limit, slots.New(limit)
 	}
-	d.retries = slots.New(max(size/2, 1))
+	d.failing, d.retries = slots.New(max(size/2-1, 1)), slots.New(max(size/2, 1))
+	d.moves = slots.New(max(size/4, 1))
 	return d
 }
 

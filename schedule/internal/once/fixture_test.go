@@ -41,7 +41,7 @@ type service struct {
 	*testing.T
 	nodes    *redlocktest.Quorum
 	operator *redlock.Client
-	store    *checkpointtest.Store
+	store    atomic.Pointer[checkpointtest.Store]
 	replicas []*schedule.Scheduler
 
 	// Tests set these before the first replica starts.
@@ -59,9 +59,10 @@ type service struct {
 func inBubble(t *testing.T, test func(*service)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &service{T: t, nodes: redlocktest.Start(t, 1), store: checkpointtest.New(),
+		s := &service{T: t, nodes: redlocktest.Start(t, 1),
 			added: map[string]schedule.Job{}, rows: map[string]schedule.Job{},
 			calls: map[string][]schedule.Tick{}, commits: map[string][]schedule.Tick{}}
+		s.store.Store(checkpointtest.New())
 		s.operator = s.client()
 		defer s.stop()
 		time.Sleep(time.Second)
@@ -200,14 +201,17 @@ func (s *service) Load(
 	if len(initial) > 500 {
 		s.Errorf("got a Load of %d jobs, want at most 500", len(initial))
 	}
-	err = s.query(ctx, &s.loads, func() error { found, err = s.store.Load(ctx, initial); return err })
+	err = s.query(ctx, &s.loads, func() error {
+		found, err = s.store.Load().Load(ctx, initial)
+		return err
+	})
 	return found, err
 }
 
 func (s *service) Advance(
 	ctx context.Context, job string, from, to schedule.Checkpoint, work workFunc,
 ) error {
-	advance := func() error { return s.store.Advance(ctx, job, from, to, work) }
+	advance := func() error { return s.store.Load().Advance(ctx, job, from, to, work) }
 	if s.hook == nil {
 		return s.query(ctx, &s.transactions, advance)
 	}

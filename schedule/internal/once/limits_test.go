@@ -41,6 +41,28 @@ func TestBlockedJobsLeaveRoomForOthers(t *testing.T) {
 	}
 }
 
+func TestJobsThatKeepFailingDelayNeitherAFirstRetryNorNewTimes(t *testing.T) {
+	inBubble(t, func(s *service) {
+		for i := range 12 {
+			s.define(s.added, fmt.Sprint(i), every(1), func(ctx context.Context, t schedule.Tick) error {
+				return takes(time.Duration(t.Attempt/3)*time.Hour+1, errBroken)(ctx, t)
+			})
+		}
+		s.define(s.rows, "report", every(60), nil)
+		s.start(1)
+		until(2)
+		s.define(s.rows, "report", every(3), func(_ context.Context, t schedule.Tick) error {
+			if t.Attempt == 1 {
+				return errBroken
+			}
+			return nil
+		})
+		s.must(schedule.Refresh(s.Context(), s.operator))
+		until(3.2)
+		s.wantCommits("report", 3)
+	})
+}
+
 func TestSmallPoolThatTheSourceSharesIsEnough(t *testing.T) {
 	for _, connections := range []int{1, 2} {
 		t.Run(fmt.Sprint(connections), func(t *testing.T) {

@@ -92,10 +92,9 @@ func (l *loop) act(ctx context.Context, f facts, d decision) time.Time {
 	return l.nextPoll()
 }
 
-// moveTo moves the checkpoint without a run. A deploy can change the times of all jobs, so it
-// limits the transactions like retries.
+// moveTo moves the checkpoint without a run.
 func (l *loop) moveTo(ctx context.Context, from Checkpoint, d decision) time.Time {
-	place := l.await(ctx, l.driver.retries, d.at, l.now())
+	place := l.await(ctx, l.driver.moves, d.at, d.at)
 	if place == nil {
 		return atOnce
 	}

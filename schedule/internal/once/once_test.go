@@ -123,14 +123,14 @@ func TestLostAnswerToCommitIsNoFailure(t *testing.T) {
 			}})}
 		s.hook = func(_ context.Context, _ string, advance func() error) error {
 			if _ = advance(); time.Now().After(minute(2)) {
-				s.store.Fail(errBroken) // the replica cannot find out
+				s.store.Load().Fail(errBroken) // the replica cannot find out
 			}
 			return errBroken
 		}
 		s.define(s.added, "bill", every(1), nil)
 		s.start(1)
 		until(2.2)
-		s.store.Fail(nil)
+		s.store.Load().Fail(nil)
 		until(2.9)
 		s.wantFate("bill", 2, schedule.FateDone)
 		if s.wantCommits("bill", 1, 2); failures.Load() != 1 {
@@ -153,7 +153,7 @@ func TestEditedCheckpointIsObeyed(t *testing.T) {
 				s.define(s.added, "bill", every(1), nil)
 				s.start(2)
 				until(0.5)
-				s.store.Set("bill", schedule.Checkpoint{Done: minute(c.done), Next: minute(c.next)})
+				s.store.Load().Set("bill", schedule.Checkpoint{Done: minute(c.done), Next: minute(c.next)})
 				until(2.5)
 				s.wantCommits("bill", c.want...)
 			})
@@ -166,7 +166,7 @@ func TestDeletedCheckpointRepeatsNothing(t *testing.T) {
 		s.define(s.added, "bill", every(1), nil)
 		s.start(1)
 		until(2.5)
-		s.store = checkpointtest.New()
+		s.store.Store(checkpointtest.New())
 		until(4.5)
 		if calls := s.callsOf("bill"); len(calls) < 3 || !calls[2].At.After(minute(2)) {
 			s.Errorf("got %+v, want only later ticks", calls)

@@ -15,7 +15,6 @@ import (
 // try waits for a slot, decides again with the nodes' records, and runs the tick. It returns the
 // time of the next step.
 func (l *loop) try(ctx context.Context, t claim.Tick) time.Time {
-	isRetry := l.attempts.count > 0
 	held := l.takePlaces(ctx, t.At)
 	if held == nil {
 		return atOnce
@@ -45,7 +44,7 @@ func (l *loop) try(ctx context.Context, t claim.Tick) time.Time {
 	f := l.facts(read.Pause().Pause(), runs.All)
 	l.config.Ticks.Recorder.RecordCommitted(runs.Find(f.checkpoint.Done))
 	switch d := decide(f); {
-	case !d.at.Equal(t.At), d.action == run && l.attempts.count > 0 && !isRetry:
+	case !d.at.Equal(t.At), d.action == run && len(l.pools()) > len(held):
 		l.justRead = true
 		return atOnce
 	case d.action != run:
@@ -66,7 +65,9 @@ func (l *loop) countAttempt(last ledger.Run) {
 }
 
 // run claims a tick, and blocks until its run has ended or ctx ends.
-func (l *loop) run(ctx context.Context, t claim.Tick, runs ledger.Runs, slot *slots.Slot) time.Time {
+func (l *loop) run(
+	ctx context.Context, t claim.Tick, runs ledger.Runs, slot *slots.Slot,
+) time.Time {
 	attempt, token, cause := l.attempts.count+1, uint64(0), causeSource
 	done, err := l.config.Host.Start(ctx, func(ctx context.Context) (*claim.Grant, error) {
 		cause = causeNodes
@@ -110,26 +111,29 @@ func (p places) release() {
 	clear(p)
 }
 
-// takePlaces blocks until a tick may run on this replica. It returns nil if there is no need.
+// pools returns the pools in which the next attempt needs a place, in the order of taking them.
 //
-// Retries get only half of the slots, and those with the fewest failures go first. So jobs that
-// keep failing, however slowly, leave slots and connections to the others.
-func (l *loop) takePlaces(ctx context.Context, at time.Time) (held places) {
+// Retries get only half of the slots, and one of those is left for a tick's first retry. So jobs
+// that keep failing, however slowly, leave slots and connections to the others.
+func (l *loop) pools() (pools []*slots.Pool) {
 	d := l.driver
-	// A job with a backlog takes turns with the others, because it does not queue by its tick.
-	pools, rank := []*slots.Pool{d.transactions, d.config.Slots}, l.now()
-	if l.attempts.count > 0 {
-		place := l.await(ctx, d.retries, at, rank.Add(l.attempts.backoff()))
-		if place == nil {
-			return nil
-		}
-		held, rank = places{place}, l.now()
+	if l.attempts.count > 1 {
+		pools = append(pools, d.failing)
 	}
-	for _, pool := range pools {
-		if pool == nil {
-			continue
-		}
-		place := l.await(ctx, pool, at, rank)
+	if l.attempts.count > 0 {
+		pools = append(pools, d.retries)
+	}
+	if d.transactions != nil {
+		pools = append(pools, d.transactions)
+	}
+	return append(pools, d.config.Slots)
+}
+
+// takePlaces blocks until a tick may run on this replica. It returns nil if await does.
+func (l *loop) takePlaces(ctx context.Context, at time.Time) (held places) {
+	for _, pool := range l.pools() {
+		// A job with a backlog takes turns with the others, because it does not queue by its tick.
+		place := l.await(ctx, pool, at, l.now())
 		if place == nil {
 			held.release()
 			return nil

@@ -1,0 +1,71 @@
+package status_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"testing"
+
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
+	"github.com/quorumlock/quorumlock/schedule/status"
+)
+
+const skipFirstTick = "do=skip&at=2000-01-01T00:01:00Z"
+
+func permitAll(*http.Request, string, string) bool { return true }
+
+// blockedReplica returns a replica whose job "bill" owes three ticks, because the first one fails.
+func (f *fixture) blockedReplica(store *checkpointtest.Store) *replica {
+	r := f.replica("web-1", schedule.WithCheckpoints(store))
+	r.add("bill", minutely, func(_ context.Context, t schedule.Tick) error {
+		if t.At.Minute() == 1 {
+			return errors.New("no <price>")
+		}
+		return nil
+	}, schedule.WithExactlyOnce())
+	r.add("plain", nightly, takes(0, nil))
+	r.Start()
+	f.until("00:03:10")
+	return r
+}
+
+func TestOwedTicksAreShownWithTheirError(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		store := checkpointtest.New()
+		s := f.blockedReplica(store).Scheduler
+		get(f, status.Page(s), "/").says("owes 3 ticks, since 00:01", "no <price>")
+		get(f, status.Metrics(s), "/").has(`job_owed_ticks{quorumlock_job_name="bill"} 3`,
+			`job_owed_time_seconds{quorumlock_job_name="bill"} 946684860`,
+			`job_owed_error{error_type="run",quorumlock_job_name="bill"} 1`,
+		).lacks(`job_owed_ticks{quorumlock_job_name="plain"}`)
+		store.Fail(errors.New("wrong password"))
+		f.until("00:03:50")
+		get(f, status.Page(s), "/?job=bill").says("wrong password", "commits exactly once")
+		get(f, status.Metrics(s), "/").has(`error_type="database"`)
+		quiet := status.Page(s, status.WithoutErrors(), status.WithControls(permitAll))
+		get(f, quiet, "/?job=bill").says("owes 3 ticks").lacks("password", "price")
+		send(f, quiet, http.MethodPost, "/?job=bill", skipFirstTick).is(503).lacks("password")
+	})
+}
+
+func TestSkipNeedsControlsAndAConfirmation(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		s := f.blockedReplica(checkpointtest.New()).Scheduler
+		others := func(_ *http.Request, action, _ string) bool { return action != "skip" }
+		for _, o := range []status.PageOption{status.WithActions(permitAll), status.WithControls(others)} {
+			get(f, status.Page(s, o), "/?job=bill").lacks("do=skip")
+			send(f, status.Page(s, o), http.MethodPost, "/?job=bill", skipFirstTick).is(403)
+		}
+		page := status.Page(s, status.WithControls(permitAll))
+		send(f, page, http.MethodPost, "/?job=plain", skipFirstTick).is(400)
+		send(f, page, http.MethodPost, "/?job=bill", "do=skip").is(400)
+		get(f, page, "/?job=bill&do=pause").says("only delays").lacks("not caught up")
+		get(f, page, "/?job=bill&"+skipFirstTick).says("Skip the tick of bill", "never done")
+		get(f, page, "/?job=bill").says("Skip oldest tick", "owes 3 ticks")
+		done := send(f, page, http.MethodPost, "/?job=bill", skipFirstTick).is(303)
+		f.until("00:03:20")
+		get(f, page, "/"+done.Header().Get("Location")).says("is owed any more").lacks("owes")
+		get(f, status.Metrics(s), "/").has(`job_owed_ticks{quorumlock_job_name="bill"} 0`)
+	})
+}
