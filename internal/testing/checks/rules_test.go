@@ -33,6 +33,7 @@ type pkg struct {
 var layers = []string{
 	commandPath, "schedule/status", "schedule/sqlcheckpoint", "schedule/checkpointtest",
 	"schedule", "schedule/internal/source",
+	"schedule/internal/once",
 	"schedule/internal/recovery", "schedule/internal/ticklog", "schedule/internal/claim",
 	"schedule/internal/roster",
 	"schedule/internal/control", "schedule/internal/spec", "schedule/internal/gocronx",
