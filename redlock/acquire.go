@@ -135,8 +135,9 @@ func (c *Client) try(
 		}
 		// TryLock has no later try, so after a timeout it waits here for the nodes. An attempt that
 		// failed almost at once met nodes that were already known to be failing; that is worth a
-		// wait only if the nodes have recovered during this try.
-		if w == nil && isTimeout(err) && (recovered || time.Since(attemptStart) > c.tryTimeout(o)/8) {
+		// wait only if the nodes have recovered during this try, or may still be connecting.
+		if w == nil && isTimeout(err) &&
+			(recovered || c.isStarting() || time.Since(attemptStart) > c.tryTimeout(o)/8) {
 			if deadline, recovered = c.awaitRecovery(ctx, o, calledAt, deadline); recovered {
 				continue
 			}
@@ -159,6 +160,12 @@ func (c *Client) try(
 			return nil, err
 		}
 	}
+}
+
+// isStarting reports whether the client is so new that nodes may have timed out only because the
+// default NodeTimeout did not allow for their distance yet.
+func (c *Client) isStarting() bool {
+	return c.cfg.maxNodeTimeout > c.cfg.NodeTimeout && time.Since(c.created) < 2*c.engine.NodeTimeout()
 }
 
 // blockerWatch returns the watch for the attempts of one call, or nil if no node is joining.

@@ -22,6 +22,7 @@ import (
 // did not create fail with ErrInvalid.
 type Client struct {
 	cfg       Config
+	created   time.Time
 	engine    *quorum.Engine
 	clock     clock.Clock
 	log       *slog.Logger
@@ -105,7 +106,8 @@ func (cfg *Config) nodes() ([]redisnode.Node, error) {
 
 func newClient(cfg Config, nodes []redisnode.Node, clk clock.Clock) *Client {
 	c := &Client{cfg: cfg, clock: clk, log: cfg.Logger, closing: make(chan struct{}),
-		closeDone: make(chan struct{}), attempts: window.New(maxAttemptsInFlight, maxAttemptsInFlight, cfg.NodeTimeout/8)}
+		closeDone: make(chan struct{}), created: time.Now(),
+		attempts: window.New(maxAttemptsInFlight, maxAttemptsInFlight, cfg.NodeTimeout/8)}
 	c.closeCtx, c.abortClose = context.WithCancel(context.Background())
 	c.renewer.client = c
 	c.engine = quorum.New(nodes, quorum.Settings{

@@ -121,9 +121,9 @@ type Config struct {
 	// TryLock and Unlock take at most twice as long. At most TTL/4, so that a new lock has most of
 	// its validity left.
 	//
-	// With one node the default is TTL/4, because no other node could answer instead. With several
-	// it is 250 ms, or eight round trips to the slowest node if that is longer. A default never
-	// exceeds TTL/4 or 5 s. To give up sooner on one call, use the deadline of its context.
+	// The default is TTL/4, but at most 5 s. With several nodes, of which others can answer instead,
+	// it is at most 250 ms while the round trip to each is below about 30 ms. To give up sooner on
+	// one call, use the deadline of its context.
 	NodeTimeout time.Duration
 
 	// ConnectTimeout limits the time to connect to a node, including DNS, TLS and AUTH. Default 5

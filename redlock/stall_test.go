@@ -63,7 +63,7 @@ func TestHowLongACallWaitsForSilentNodes(t *testing.T) {
 		"one node, long TTL": {1, redlock.Config{TTL: time.Hour}, ms, 5000 * ms},
 		"one node, set":      {1, redlock.Config{NodeTimeout: 100 * ms}, ms, 100 * ms},
 		"near":               {3, redlock.Config{}, ms, 250 * ms},
-		"distant":            {3, redlock.Config{}, 80 * ms, 640 * ms},
+		"distant":            {3, redlock.Config{}, 80 * ms, 2500 * ms},
 		"distant, short TTL": {3, redlock.Config{TTL: 2000 * ms}, 80 * ms, 500 * ms},
 		"distant, set":       {3, redlock.Config{NodeTimeout: 250 * ms}, 80 * ms, 250 * ms},
 	} {

@@ -21,7 +21,7 @@ type Settings struct {
 	Prefix      string        // of all keys
 	Clock       clock.Clock
 
-	// MaxNodeTimeout, if it is above NodeTimeout, lets that timeout grow for distant nodes.
+	// MaxNodeTimeout, if it is above NodeTimeout, replaces that timeout for distant nodes.
 	MaxNodeTimeout time.Duration
 
 	// Guard enables the restart guard: a node that lost its data does not vote for MaxTTL.
