@@ -276,10 +276,10 @@ func (a *attempt) giveUp(verdict vote.Verdict, err error) Outcome {
 	out := a.outcome(verdict, err)
 	a.withdraw()
 	a.hold.mu.Unlock()
-	a.hold.abandon(0)
 	if a.tick == nil {
 		a.clearOwnKeys(&out)
 	}
+	a.hold.abandon(0)
 	return out
 }
 

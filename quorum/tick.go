@@ -143,7 +143,7 @@ func (e *Engine) CommitTick(
 	commit := e.commands.Commit(c.Name, c.Token, c.Fencing, command.CommitParams{
 		Tick: c.Tick, From: c.From, State: c.State, Grace: c.Grace, Retention: c.Retention,
 		Deadline: c.Deadline})
-	if err := r.run(ctx, commit, voters, 0, e.settings.NodeTimeout); err != nil {
+	if err := r.run(ctx, commit, voters, 0, e.NodeTimeout()); err != nil {
 		return false, nil, err
 	}
 	tally, errs := r.result()

@@ -165,7 +165,7 @@ func (c *Client) try(
 // isStarting reports whether the client is so new that nodes may have timed out only because the
 // default NodeTimeout did not allow for their distance yet.
 func (c *Client) isStarting() bool {
-	return c.cfg.maxNodeTimeout > c.cfg.NodeTimeout && time.Since(c.created) < 2*c.engine.NodeTimeout()
+	return c.cfg.maxNodeTimeout > c.cfg.NodeTimeout && time.Since(c.created) < c.cfg.maxNodeTimeout
 }
 
 // blockerWatch returns the watch for the attempts of one call, or nil if no node is joining.

@@ -166,15 +166,17 @@ func TestConnectingMayTakeLongerThanAnAnswer(t *testing.T) {
 	f.mustUnlock(l)
 }
 
+// Connecting takes longer than a TryLock. NodeTimeout must still cover an answer on a busy machine:
+// with strict contexts each late answer closes its connection, and the client starts over.
 func TestUserClientsMayConnectSlowly(t *testing.T) {
 	t.Parallel()
 	f := onRealNodes(t, 3)
-	_, addrs := f.gateways(700 * time.Millisecond)
+	_, addrs := f.gateways(2800 * time.Millisecond)
 	f.admitted(redlock.Config{})
 	for name, strict := range map[string]bool{"default options": false, "strict contexts": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cfg := slowConnectConfig
+			cfg := redlock.Config{NodeTimeout: time.Second}
 			for _, addr := range addrs {
 				client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: strict})
 				t.Cleanup(func() { client.Close() })

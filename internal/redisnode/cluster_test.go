@@ -173,7 +173,13 @@ func TestClusterWithOneRangeForEachSlot(t *testing.T) {
 		fmt.Fprintf(&reply, "*3\r\n:%d\r\n:%d\r\n%s", slot, slot, c.members[slot%2].entry())
 	}
 	c.members[1].answer("cluster slots", reply.String())
-	wantServedBy(t, byAddress(t, c.members[1].addr), c.members[0])
+	// Parsing this reply takes CPU time, so any time limit would test the load of the machine.
+	node, err := redisnode.DialForPrefix(c.members[1].addr, tagged, time.Hour, time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Close()
+	wantServedWithin(t.Context(), t, node, c.members[0])
 }
 
 func TestClusterMalformedSlotsCostAVote(t *testing.T) {

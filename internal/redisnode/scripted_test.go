@@ -181,8 +181,13 @@ func limited(t *testing.T) context.Context {
 // wantServedBy sends one batch, and fails the test unless m answers both the script and INFO.
 func wantServedBy(t *testing.T, node redisnode.Node, m *scriptedMember) {
 	t.Helper()
+	wantServedWithin(limited(t), t, node, m)
+}
+
+func wantServedWithin(ctx context.Context, t *testing.T, node redisnode.Node, m *scriptedMember) {
+	t.Helper()
 	batch := oneCall()
-	err := node.Exec(limited(t), batch)
+	err := node.Exec(ctx, batch)
 	info := redisnode.ParseReplication(batch.Replication).Identity
 	if call := batch.Calls[0]; err != nil || call.Reply != m.addr || info != m.addr ||
 		batch.Server != m.addr {

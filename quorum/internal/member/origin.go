@@ -48,10 +48,9 @@ func notDurable(details redisnode.ServerInfo) string {
 func (g *guard) observeSync(details redisnode.ServerInfo) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	switch {
-	case details.Sync == redisnode.SyncLater:
+	if details.Sync == redisnode.SyncLater {
 		g.unsynced = true
-	case details.Identity != "" && details.Identity == g.lastID:
+	} else if details.Identity != "" && details.Identity == g.lastID {
 		g.unsynced = details.Sync != redisnode.SyncAlways || g.unsynced && details.RewritePending
 	}
 }
