@@ -15,6 +15,7 @@ import (
 type verdict struct {
 	from, until time.Time // the period whose ticks count
 	jobs        []jobVerdict
+	billing     billingVerdict
 	violations  []string // broken guarantees
 	omitted     []string // faults that the demo could not inject, and why
 	slow        []fault  // when the machine was slow
@@ -250,6 +251,11 @@ func (v verdict) print(out io.Writer) {
 	if slices.ContainsFunc(v.jobs, func(j jobVerdict) bool { return j.missed[reasonSlow] > 0 }) {
 		fmt.Fprintf(out, "  This machine is slow: replicas or nodes were over %v late %d times.\n",
 			slowProbe, len(v.slow))
+	}
+	fmt.Fprintf(out, "%s (exactly once), to the end: %d ticks due, %d charged, %d lost, %d twice\n",
+		billingJob, v.billing.due, v.billing.charged, v.billing.lost, v.billing.twice)
+	if v.billing.owed > 0 {
+		fmt.Fprintf(out, "  %s: %d still owed after %v\n", billingJob, v.billing.owed, billingWait)
 	}
 	for _, o := range v.omitted {
 		fmt.Fprintln(out, "  not shown:", o)

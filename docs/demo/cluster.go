@@ -19,6 +19,7 @@ type cluster struct {
 	addrs []string
 
 	table       table
+	accounts    accounts
 	tableServer *http.Server
 
 	mu       sync.Mutex // guards the fields below
@@ -31,6 +32,7 @@ type cluster struct {
 	omitted  []string // faults that could not be injected
 	from     time.Time
 	until    time.Time
+	billed   time.Time // the billing job must have committed its ticks up to this time
 }
 
 // A replica is one process of the service.
@@ -66,7 +68,10 @@ func newCluster(opts options) (*cluster, error) {
 		return nil, err
 	}
 	s := &cluster{nodes: nodes, addrs: addrs, up: make([]bool, len(addrs))}
-	if s.tableServer, err = listen(&s.table); err != nil {
+	database := http.NewServeMux()
+	database.Handle("GET /{$}", &s.table)
+	database.Handle("POST /billing", &s.accounts)
+	if s.tableServer, err = listen(database); err != nil {
 		_ = nodes.Close()
 		return nil, fmt.Errorf("table: %w", err)
 	}
@@ -268,6 +273,8 @@ func (s *cluster) verdict() verdict {
 	defer s.mu.Unlock()
 	v := check(jobs, s.from, s.until, s.records, s.faults)
 	v.checkCustomer(s.table.all(), s.records, s.faults)
+	checkpoint, _ := s.accounts.checkpoints.Get(billingJob)
+	v.checkBilling(s.accounts.all(), checkpoint.Done, s.billed)
 	v.omitted = s.omitted
 	return v
 }

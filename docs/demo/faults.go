@@ -118,6 +118,22 @@ func stopNodes(ctx context.Context, s *cluster, rng *rand.Rand, until time.Time)
 	}
 }
 
+// wipeNodes restarts all nodes without their data, if possible during a run of the billing job.
+func wipeNodes(ctx context.Context, s *cluster) {
+	if s.nodes == nil {
+		s.omit("no node was wiped: the demo does not wipe your own nodes")
+		return
+	}
+	poll(ctx, 2*billingPeriod, func() bool { r, _ := s.runningNow(billingJob); return r != nil })
+	s.logf("all nodes restart without their data")
+	for i, node := range s.nodes {
+		if err := node.Restart(true); err != nil {
+			s.omit("node %d was not wiped: %v", i+1, err)
+		}
+	}
+	_ = sleepUntil(ctx, time.Now().Add(ttl)) // ticks fall due while no node votes
+}
+
 // switchNode stops or restarts a node, and logs that with the address that the status page shows.
 func switchNode(s *cluster, i int, up bool) {
 	news := "goes down"

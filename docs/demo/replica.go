@@ -117,12 +117,15 @@ func serve(ctx context.Context, name, table string, addrs []string, skew time.Du
 	d := &recorder{out: os.Stdout}
 	s, err := schedule.New(client, schedule.WithObserver(observe(d)),
 		schedule.WithSource(tableSource(table, d), 20*time.Second),
+		schedule.WithCheckpoints(remoteStore(table)),
 		schedule.WithLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		return err
 	}
 	page, err := listen(status.Page(s, status.WithTitle("billing demo"),
-		status.WithControls(func(*http.Request, string, string) bool { return true })))
+		status.WithControls(func(_ *http.Request, action, _ string) bool {
+			return action != "skip" // the verdict would count a skipped tick as lost
+		})))
 	if err != nil {
 		return err
 	}
@@ -151,7 +154,9 @@ func addJobs(s *schedule.Scheduler, d *recorder) error {
 			return err
 		}
 	}
-	return nil
+	_, err := s.Add(billingJob, gocron.DurationJob(billingPeriod), bill(d),
+		schedule.WithExactlyOnce(), schedule.WithHistory(40), schedule.WithTags("payments"))
+	return err
 }
 
 // newClient returns a client whose clock, and therefore gocron's, is off by skew.

@@ -95,7 +95,7 @@ var warning = regexp.MustCompile(
 func TestThePageOfAHealthyDemoHasNoWarning(t *testing.T) {
 	t.Parallel()
 	s, _, site := manualDemo(t, "web-1")
-	healthy := fmt.Sprintf("All %d jobs are on time", len(jobs))
+	healthy := fmt.Sprintf("All %d jobs are on time", len(jobs)+1) // with billingJob
 	awaitPage(t, s, site, healthy+" and no warning", func(got string) bool {
 		return strings.Contains(got, healthy) && !warning.MatchString(got) &&
 			!strings.Contains(got, "guard")

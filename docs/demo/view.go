@@ -69,7 +69,8 @@ func (v *view) show() {
 const introduction = `
 All replicas (processes) have the same jobs. A tick is one scheduled time of a
 job, and runs on the replica that first gets the votes of %d of the %d nodes.
-No tick may run twice, whichever replicas and nodes fail.
+No tick may run twice, whichever replicas and nodes fail. Only billing repeats
+an interrupted run: each of its ticks must commit exactly once.
 
 `
 
