@@ -36,6 +36,7 @@ var cases = []struct {
 	{"a load does not see an open transaction", all, testOpenTransaction},
 	{"blocked jobs leave the connection to others", rowLocks, testBlockedJobs},
 	{"jobs can query a small pool", databases, testSmallPool},
+	{"a scheduler and its source share one connection", databases, testSharedConnection},
 	{"each isolation level commits once", databases, testIsolation},
 	{"a job that ends its transaction fails", databases, testEndedTransaction},
 	{"a job can use savepoints", databases, testSavepoints},
