@@ -1,10 +1,11 @@
 // Command benchreplica is one replica of a service for "make bench SUITE=schedulers". It runs one
 // job every second with the given library, and shuts down gracefully when its input is closed.
 //
-//	benchreplica quorumlock|gocron|river FIRST-TICK RUN-TIME
+//	benchreplica quorumlock|once|gocron|river FIRST-TICK RUN-TIME
 //
-// FIRST-TICK is an RFC 3339 time. QUORUMLOCK_BENCH_STORE holds the Redis addresses, separated by
-// commas, or the PostgreSQL URL. Each line of output is an event of bench/internal/schedulers.
+// FIRST-TICK is an RFC 3339 time. QUORUMLOCK_BENCH_REDIS holds the Redis addresses, separated by
+// commas, and QUORUMLOCK_BENCH_POSTGRES the PostgreSQL URL. Each line of output is an event of
+// bench/internal/schedulers.
 //
 // The program is outside ./bench so that the tests of the benchmark do not compile River.
 package main
@@ -14,17 +15,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
-	"strings"
 	"time"
 
 	redislock "github.com/go-co-op/gocron-redis-lock/v2"
 	"github.com/go-co-op/gocron/v2"
 	"github.com/redis/go-redis/v9"
-
-	"github.com/quorumlock/quorumlock/redlock"
-	"github.com/quorumlock/quorumlock/schedule"
 )
 
 func main() {
@@ -34,15 +30,18 @@ func main() {
 	}
 }
 
+// A store has the addresses of the servers that a library needs.
+type store struct{ redis, postgres string }
+
 // A startFunc starts a library's scheduler. stop waits for the run in progress.
-type startFunc func(ctx context.Context, store string, j job) (stop func() error, err error)
+type startFunc func(ctx context.Context, s store, j job) (stop func() error, err error)
 
 func run(ctx context.Context, args []string) error {
 	libraries := map[string]startFunc{
-		"quorumlock": startQuorumlock, "gocron": startGocron, "river": startRiver,
+		"quorumlock": startQuorumlock, "once": startOnce, "gocron": startGocron, "river": startRiver,
 	}
-	store := os.Getenv("QUORUMLOCK_BENCH_STORE")
-	if len(args) != 3 || libraries[args[0]] == nil || store == "" {
+	s := store{os.Getenv("QUORUMLOCK_BENCH_REDIS"), os.Getenv("QUORUMLOCK_BENCH_POSTGRES")}
+	if len(args) != 3 || libraries[args[0]] == nil || s == (store{}) {
 		return errors.New(`this program is started by "make bench SUITE=schedulers"`)
 	}
 	first, firstErr := time.Parse(time.RFC3339, args[1])
@@ -50,7 +49,7 @@ func run(ctx context.Context, args []string) error {
 	if err := errors.Join(firstErr, runTimeErr); err != nil {
 		return err
 	}
-	stop, err := libraries[args[0]](ctx, store, job{first, runTime})
+	stop, err := libraries[args[0]](ctx, s, job{first, runTime})
 	if err != nil {
 		return err
 	}
@@ -79,39 +78,8 @@ func (j job) run(tick time.Time) {
 	emit("end", tick, 0)
 }
 
-func startQuorumlock(ctx context.Context, store string, j job) (func() error, error) {
-	client, err := redlock.New(redlock.Config{Addrs: strings.Split(store, ","),
-		Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		return nil, err
-	}
-	scheduler, err := schedule.New(client, schedule.WithObserver(&schedule.Observer{
-		Missed: func(e schedule.TickEvent) { emit("report", e.Tick.At, int64(e.Earlier)) },
-		Skipped: func(e schedule.TickEvent) {
-			if errors.Is(e.Err, schedule.ErrTickOverlap) {
-				emit("report", e.Tick.At, 0)
-			}
-		},
-	}))
-	if err != nil {
-		return nil, err
-	}
-	// An interval of 1s would be due at whole seconds only, so list the times instead.
-	times := make([]time.Time, 300)
-	for i := range times {
-		times[i] = j.first.Add(time.Duration(i) * time.Second)
-	}
-	_, err = scheduler.Add("job", gocron.OneTimeJob(gocron.OneTimeJobStartDateTimes(times...)),
-		func(_ context.Context, tick schedule.Tick) error { j.run(tick.At); return nil })
-	if err != nil {
-		return nil, err
-	}
-	scheduler.Start()
-	return func() error { return errors.Join(scheduler.Shutdown(ctx), client.Close()) }, nil
-}
-
-func startGocron(_ context.Context, store string, j job) (func() error, error) {
-	locker, err := redislock.NewRedisLocker(redis.NewClient(&redis.Options{Addr: store}),
+func startGocron(_ context.Context, s store, j job) (func() error, error) {
+	locker, err := redislock.NewRedisLocker(redis.NewClient(&redis.Options{Addr: s.redis}),
 		redislock.WithTries(1))
 	if err != nil {
 		return nil, err

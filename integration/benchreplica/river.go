@@ -17,8 +17,8 @@ type riverArgs struct{}
 func (riverArgs) Kind() string { return "job" }
 
 // startRiver migrates the database, so the first replica must be ready before the others start.
-func startRiver(ctx context.Context, store string, j job) (func() error, error) {
-	pool, err := pgxpool.New(ctx, store)
+func startRiver(ctx context.Context, s store, j job) (func() error, error) {
+	pool, err := pgxpool.New(ctx, s.postgres)
 	if err != nil {
 		return nil, err
 	}

@@ -27,6 +27,7 @@ const (
 	runTime     = 180 * time.Millisecond // ends between the ticks of two other services
 	deployPause = 2 * time.Second
 	downtime    = 3 * time.Second
+	outage      = 10 * time.Second // of all replicas
 	patience    = 30 * time.Second // for a replica's start, shutdown or next run
 
 	warmUp     = 8 * time.Second
@@ -38,6 +39,7 @@ const (
 // The libraries, as benchreplica names them.
 const (
 	quorumlock = "quorumlock"
+	once       = "once" // quorumlock with WithExactlyOnce
 	gocron     = "gocron"
 	river      = "river"
 )
@@ -45,12 +47,12 @@ const (
 // A scheduler is a library with its store.
 type scheduler struct {
 	name, library string
-	nodes         int // Redis servers; 0 for PostgreSQL
+	nodes         int // Redis servers
 }
 
 var compared = []scheduler{
 	{"quorumlock, five nodes", quorumlock, 5}, {"quorumlock, one node", quorumlock, 1},
-	{"gocron-redis-lock", gocron, 1}, {"River", river, 0},
+	{"quorumlock, exactly once", once, 1}, {"gocron-redis-lock", gocron, 1}, {"River", river, 0},
 }
 
 type fault string
@@ -62,18 +64,36 @@ const (
 	rollingDeploy fault = "rolling deploy"
 	serverRestart fault = "one server restarts"
 	allRestart    fault = "all five nodes restart"
+	redisWiped    fault = "Redis wiped"
+	replicasDown  fault = "all replicas down"
 )
+
+// measures reports whether the table has a row for a fault of this scheduler.
+func (s scheduler) measures(f fault) bool {
+	switch f {
+	case leaderKilled:
+		return s.library == river
+	case allRestart:
+		return s.nodes > 1
+	case redisWiped:
+		return s.nodes > 0
+	case replicasDown: // the number of nodes does not matter
+		return s.nodes <= 1
+	}
+	return true
+}
 
 // newServices returns a service for each fault and each scheduler that can have it. Each is due at
 // a different part of the second, so that they do not compete for the CPU.
 func newServices(program string, now time.Time) (all []*service) {
-	faults := []fault{runnerKilled, leaderKilled, rollingDeploy, serverRestart, allRestart}
+	faults := []fault{
+		runnerKilled, leaderKilled, rollingDeploy, serverRestart, allRestart, redisWiped, replicasDown,
+	}
 	for _, f := range faults {
 		for _, s := range compared {
-			if f == leaderKilled && s.library != river || f == allRestart && s.nodes < 2 {
-				continue
+			if s.measures(f) {
+				all = append(all, &service{scheduler: s, fault: f, program: program})
 			}
-			all = append(all, &service{scheduler: s, fault: f, program: program})
 		}
 	}
 	slot := (time.Second / time.Duration(len(all))).Truncate(time.Millisecond)
@@ -96,7 +116,7 @@ type row struct {
 	Tally
 }
 
-// Measure runs the comparison, in about 90 s. It builds benchreplica, so the working directory must
+// Measure runs the comparison, in about 2 min. It builds benchreplica, so the working directory must
 // be the repository or within the integration module. A service that fails gets an error in its
 // row, and does not stop the others. No process or file is left when Measure returns.
 func Measure(ctx context.Context, progress func(string, ...any)) (r Result, err error) {
@@ -129,7 +149,7 @@ func Measure(ctx context.Context, progress func(string, ...any)) (r Result, err 
 	})
 	awaitReports(ctx, services, faultFrom)
 	each(services, func(s *service) error {
-		return errors.Join(s.crashed(), s.recordRetained(ctx))
+		return errors.Join(s.crashed(), s.recordStored(ctx))
 	})
 	for _, s := range services {
 		if s.database != nil && s.err == nil && r.postgresVersion == "" {
@@ -175,14 +195,18 @@ func each(services []*service, do func(*service) error) {
 	wg.Wait()
 }
 
-// awaitReports waits for the ticks after the faults, and then for quorumlock's reports. The other
-// libraries report at once or never.
+// awaitReports waits for the ticks after the faults, and then for quorumlock's reports and owed
+// ticks. The other libraries report at once or never.
 func awaitReports(ctx context.Context, services []*service, from int64) {
 	// River stores that a job is complete a moment after the run.
 	sleep.Until(ctx, time.Unix(from+faultTicks+3, 0))
 	ctx, cancel := context.WithDeadline(ctx, time.Unix(from, 0).Add(reportTime))
 	defer cancel()
 	for ctx.Err() == nil && slices.ContainsFunc(services, func(s *service) bool {
+		if s.err == nil && s.scheduler.library == once { // its ticks start in order
+			return !slices.ContainsFunc(s.recorded(),
+				func(e event) bool { return e.kind == started && e.tick >= from+faultTicks })
+		}
 		return s.err == nil && s.scheduler.library == quorumlock &&
 			count(s.recorded(), from, faultTicks).Silent > 0
 	}) {

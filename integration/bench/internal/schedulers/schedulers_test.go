@@ -28,6 +28,10 @@ func TestTicksAreCountedByOutcome(t *testing.T) {
 		"an interrupted run is lost unless it is retained": {
 			[]event{e(started, 10, 1), e(started, 11, 2), e(retained, 11, 0), e(reported, 12, 0)},
 			Tally{Lost: 2, Silent: 1, Retained: 1, Delays: []time.Duration{1, 2}}},
+		"with a transaction, the commits count": {
+			[]event{e(started, 10, 1), e(started, 10, 1), e(committed, 10, 0), e(started, 11, 2),
+				e(started, 11, 2), e(committed, 11, 0), e(committed, 11, 0), e(started, 12, 3)},
+			Tally{Twice: 1, RolledBack: 1, Lost: 1, Silent: 1, Delays: []time.Duration{1, 2, 3}}},
 		"a report of a finished tick covers no other": {
 			[]event{e(ended, 11, 0), e(reported, 11, 0)}, Tally{Lost: 2, Silent: 2}},
 		"a report covers only as many earlier ticks as it counts": {
@@ -74,17 +78,17 @@ func TestRowsThatWereNotMeasuredSaySo(t *testing.T) {
 		got = append(got, strings.TrimRight(strings.Join(row, "|"), "|"))
 	}
 	for _, want := range []string{
-		"none|quorumlock, five nodes|102|0|99|99|0|2.5 ms|2.5 ms",
+		"none|quorumlock, five nodes|136|0|132|132|0|0|2.5 ms|2.5 ms",
 		"none|River|not measured: no PostgreSQL",
 		"leader killed|River|not measured: no PostgreSQL",
 		"runner killed|quorumlock, five nodes|failed",
-		"rolling deploy|gocron-redis-lock|25|0|25|25|0",
+		"rolling deploy|gocron-redis-lock|25|0|25|25|0|0",
 	} {
 		if !slices.Contains(got, want) {
 			t.Errorf("no row %q in:\n%s", want, strings.Join(got, "\n"))
 		}
 	}
-	if got := r.Failures(); len(got) != 5 || !strings.HasSuffix(got[0], ": broken") {
+	if got := r.Failures(); len(got) != 6 || !strings.HasSuffix(got[0], ": broken") {
 		t.Errorf("got failures %q, want one for each failed service", got)
 	}
 }

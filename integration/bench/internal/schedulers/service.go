@@ -28,7 +28,7 @@ type service struct {
 	err       error     // why the service has no result
 
 	nodes    redisproc.Nodes
-	database *postgres.Server // instead of nodes
+	database *postgres.Server // nil if the scheduler needs none
 	replicas []*replica       // all that were started, oldest first
 
 	mu     sync.Mutex // guards events
@@ -49,15 +49,25 @@ func (r *replica) kill() {
 }
 
 func (s *service) start(ctx context.Context) (err error) {
-	if s.scheduler.nodes == 0 {
+	library := s.scheduler.library
+	if library == river || library == once {
 		s.database, err = postgres.New(ctx)
-	} else {
+	}
+	if err == nil && s.scheduler.nodes > 0 {
 		s.nodes, err = redisproc.Start(ctx, s.scheduler.nodes,
 			redisproc.WithConfig("appendonly yes"))
 	}
-	if err == nil && s.scheduler.library == quorumlock {
+	if err == nil && (library == quorumlock || library == once) {
 		err = peers.Admit(ctx, s.nodes.Addrs())
 	}
+	if err != nil {
+		return err
+	}
+	return s.addReplicas(ctx)
+}
+
+// addReplicas starts a full set of replicas, one after another.
+func (s *service) addReplicas(ctx context.Context) (err error) {
 	for i := 0; i < replicas && err == nil; i++ {
 		err = s.addReplica(ctx)
 	}
@@ -66,13 +76,13 @@ func (s *service) start(ctx context.Context) (err error) {
 
 // addReplica starts a replica, and waits until its scheduler runs.
 func (s *service) addReplica(ctx context.Context) (err error) {
-	store := strings.Join(s.nodes.Addrs(), ",")
+	env := []string{"QUORUMLOCK_BENCH_REDIS=" + strings.Join(s.nodes.Addrs(), ",")}
 	if s.database != nil {
-		store = s.database.URL()
+		env = append(env, "QUORUMLOCK_BENCH_POSTGRES="+s.database.URL())
 	}
 	r := &replica{exited: make(chan struct{}), cmd: exec.Command(s.program, s.scheduler.library,
 		s.first.Format(time.RFC3339Nano), runTime.String())}
-	r.cmd.Env, r.cmd.Stderr = []string{"QUORUMLOCK_BENCH_STORE=" + store}, &r.stderr
+	r.cmd.Env, r.cmd.Stderr = env, &r.stderr
 	if r.input, err = r.cmd.StdinPipe(); err != nil {
 		return err
 	}
@@ -148,6 +158,14 @@ func (s *service) inject(ctx context.Context, from int64) error {
 		return s.deploy(ctx)
 	case serverRestart:
 		return s.restart(ctx, s.nodes[:min(1, len(s.nodes))])
+	case redisWiped:
+		return s.wipe(ctx, from)
+	case replicasDown:
+		for _, r := range s.replicas {
+			r.kill()
+		}
+		sleep.For(ctx, outage)
+		return s.addReplicas(ctx)
 	default:
 		return s.restart(ctx, s.nodes)
 	}
@@ -174,6 +192,15 @@ func (s *service) killReplica(ctx context.Context, from int64) (err error) {
 	return s.addReplica(ctx)
 }
 
+// wipe flushes all nodes during a run.
+func (s *service) wipe(ctx context.Context, from int64) error {
+	_, err := s.await(ctx, func(e event) bool { return e.kind == started && e.tick >= from })
+	for i := 0; i < len(s.nodes) && err == nil; i++ {
+		_, err = s.nodes[i].Do(ctx, "FLUSHALL")
+	}
+	return err
+}
+
 // deploy replaces each replica: it starts a new one, and then shuts the old one down.
 func (s *service) deploy(ctx context.Context) error {
 	for _, old := range s.replicas[:replicas] {
@@ -195,15 +222,17 @@ func (s *service) deploy(ctx context.Context) error {
 	return nil
 }
 
-// restart shuts down the nodes or the database, and later starts them with their data.
+// restart shuts down the nodes and the database, and later starts them with their data.
 func (s *service) restart(ctx context.Context, nodes redisproc.Nodes) error {
-	if s.database != nil {
-		s.database.Stop()
-		sleep.For(ctx, downtime)
-		return s.database.Start(ctx)
-	}
-	errs := make([]error, len(nodes))
+	errs := make([]error, len(nodes)+1)
 	var wg sync.WaitGroup
+	if s.database != nil {
+		wg.Go(func() {
+			s.database.Stop()
+			sleep.For(ctx, downtime)
+			errs[len(nodes)] = s.database.Start(ctx)
+		})
+	}
 	for i, n := range nodes {
 		wg.Go(func() {
 			errs[i] = n.Stop()
@@ -215,19 +244,23 @@ func (s *service) restart(ctx context.Context, nodes redisproc.Nodes) error {
 	return errors.Join(errs...)
 }
 
-// recordRetained records the ticks that River has stored and not finished.
-func (s *service) recordRetained(ctx context.Context) error {
+// recordStored records the ticks that have committed, or that River has stored and not finished.
+func (s *service) recordStored(ctx context.Context) error {
 	if s.database == nil {
 		return nil
 	}
-	rows, err := s.database.Query(ctx, "select floor(extract(epoch from scheduled_at))::bigint"+
-		" from river_job where finalized_at is null")
+	kind, query := committed, "select tick from runs"
+	if s.scheduler.library == river {
+		kind, query = retained, "select floor(extract(epoch from scheduled_at))::bigint"+
+			" from river_job where finalized_at is null"
+	}
+	rows, err := s.database.Query(ctx, query)
 	for row := range strings.FieldsSeq(rows) {
 		tick, err := strconv.ParseInt(row, 10, 64)
 		if err != nil {
 			return err
 		}
-		s.record(event{kind: retained, tick: tick})
+		s.record(event{kind: kind, tick: tick})
 	}
 	return err
 }
@@ -238,7 +271,7 @@ func (s *service) close() error {
 		r.kill()
 	}
 	if s.database != nil {
-		return s.database.Close()
+		return errors.Join(s.database.Close(), s.nodes.Close())
 	}
 	return s.nodes.Close()
 }

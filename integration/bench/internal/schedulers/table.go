@@ -21,7 +21,9 @@ func (r *Result) Table() report.Table {
 		case row.err != nil:
 			cells = append(cells, "failed")
 		default:
-			for _, n := range []int{row.Ticks, row.Twice, row.Lost, row.Silent, row.Retained} {
+			for _, n := range []int{
+				row.Ticks, row.Twice, row.Lost, row.Silent, row.Retained, row.RolledBack,
+			} {
 				cells = append(cells, fmt.Sprint(n))
 			}
 			if row.fault == noFault && len(row.Delays) > 0 {
@@ -62,17 +64,21 @@ func columns() []report.Column {
 			" and its killed runner is another replica. A rolling deploy starts a new replica,"+
 			" shuts an old one down gracefully and waits %v, three times. A server that restarts"+
 			" shuts down cleanly, and returns with its data after %v. \"one server\" is the whole"+
-			" store, except with five nodes.", deployPause, downtime)},
+			" store, except with five nodes; for \"exactly once\" it is Redis and PostgreSQL."+
+			" A wipe is FLUSHALL on all nodes during a run. All replicas get SIGKILL between two"+
+			" runs, and new ones start after %v.", deployPause, downtime, outage)},
 		{Name: "scheduler", Text: true, Help: "quorumlock has its defaults, so it neither catches" +
 			" up nor repeats an interrupted run. It skips ticks until a dead runner's lock has" +
 			" expired. Its schedule is a list of times, because an interval of 1 s is due at" +
-			" whole seconds only. gocron-redis-lock has `WithTries(1)` as in its README." +
+			" whole seconds only. \"exactly once\" has `WithExactlyOnce`, one node and PostgreSQL," +
+			" and each run inserts a row into a table without a unique key." +
+			" gocron-redis-lock has `WithTries(1)` as in its README." +
 			" River is the open-source library with its default timings." +
 			" It has `RunOnStart`, which its documentation advises for changes of the leader, and" +
 			" jobs that are unique `ByPeriod`, so that `RunOnStart` repeats no tick."},
 		{Name: "ticks"},
-		{Name: "twice", Help: "ticks that started more than once. All replicas share one clock," +
-			" so this does not test clock skew."},
+		{Name: "twice", Help: "ticks that started more than once or, for \"exactly once\", have" +
+			" several rows. All replicas share one clock, so this does not test clock skew."},
 		{Name: "lost", Help: "ticks of which no run finished, and which are not left for a retry."},
 		{Name: "in silence", Help: fmt.Sprintf("lost ticks that no replica reported within %.0f s"+
 			" of the fault. For quorumlock, a report is `Observer.Missed`, or `Observer.Skipped`"+
@@ -81,6 +87,7 @@ func columns() []report.Column {
 			" tick, if a dead one holds the lock, and if Redis is down.", reportTime.Seconds())},
 		{Name: "left for a retry", Help: "ticks that are unfinished jobs in River's table at the" +
 			" end. By default River runs them again after an hour."},
+		{Name: "rolled back", Help: "runs of \"exactly once\" that did not commit, and were repeated."},
 		{Name: "p50", Help: "from the scheduled time to the start of the run."}, {Name: "p99"},
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// An event is one line of a replica's output, or a tick that the store keeps for a retry.
+// An event is one line of a replica's output, or a tick in the database.
 type event struct {
 	kind    string
 	tick    int64 // the scheduled time, in Unix seconds
@@ -16,27 +16,31 @@ type event struct {
 
 // The kinds of events.
 const (
-	ready    = "ready"  // the replica has started its scheduler
-	lead     = "lead"   // the replica is the leader
-	started  = "start"  // a run starts; value is its delay in nanoseconds
-	ended    = "end"    // a run has finished
-	reported = "report" // the tick did not run or finish; value counts earlier such ticks
-	retained = "retain" // the store has the tick as an unfinished job
+	ready     = "ready"  // the replica has started its scheduler
+	lead      = "lead"   // the replica is the leader
+	started   = "start"  // a run starts; value is its delay in nanoseconds
+	ended     = "end"    // a run has finished
+	reported  = "report" // the tick did not run or finish; value counts earlier such ticks
+	retained  = "retain" // the store has the tick as an unfinished job
+	committed = "commit" // the database has the row of a run; such a run has no "end"
 )
 
 // A Tally is the outcome of consecutive ticks.
 type Tally struct {
-	Ticks    int
-	Twice    int             // started more than once
-	Lost     int             // no run finished, and none will follow
-	Silent   int             // lost, and not reported
-	Retained int             // kept in the store for a later retry
-	Delays   []time.Duration // of each tick's first run
+	Ticks      int
+	Twice      int             // committed or, without a transaction, started more than once
+	RolledBack int             // runs that started in vain before their tick committed
+	Lost       int             // no run finished, and none will follow
+	Silent     int             // lost, and not reported
+	Retained   int             // kept in the store for a later retry
+	Delays     []time.Duration // of each tick's first run
 }
 
 // count tallies the given number of ticks, starting at the tick from.
 func count(events []event, from int64, ticks int) Tally {
-	seen := map[string]map[int64]int{lead: {}, started: {}, ended: {}, reported: {}, retained: {}}
+	seen := map[string]map[int64]int{
+		lead: {}, started: {}, ended: {}, reported: {}, retained: {}, committed: {},
+	}
 	t, end := Tally{Ticks: ticks}, from+int64(ticks)
 	for _, e := range events {
 		if seen[e.kind] == nil {
@@ -47,7 +51,9 @@ func count(events []event, from int64, ticks int) Tally {
 		}
 		seen[e.kind][e.tick]++
 	}
-	lost := func(tick int64) bool { return seen[ended][tick]+seen[retained][tick] == 0 }
+	lost := func(tick int64) bool {
+		return seen[ended][tick]+seen[committed][tick]+seen[retained][tick] == 0
+	}
 	// A report can also count earlier ticks. It covers the nearest that have no other report.
 	byTick := func(a, b event) int { return cmp.Compare(a.tick, b.tick) }
 	for _, e := range slices.SortedFunc(slices.Values(events), byTick) {
@@ -59,7 +65,9 @@ func count(events []event, from int64, ticks int) Tally {
 		}
 	}
 	for tick := from; tick < end; tick++ {
-		t.Twice += oneIf(seen[started][tick] > 1)
+		runs := cmp.Or(seen[committed][tick], seen[started][tick])
+		t.Twice += oneIf(runs > 1)
+		t.RolledBack += seen[started][tick] - runs
 		t.Lost += oneIf(lost(tick))
 		t.Silent += oneIf(lost(tick) && seen[reported][tick] == 0)
 		t.Retained += oneIf(seen[retained][tick] > 0)
@@ -77,6 +85,7 @@ func oneIf(condition bool) int {
 func (t *Tally) add(other Tally) {
 	t.Ticks += other.Ticks
 	t.Twice += other.Twice
+	t.RolledBack += other.RolledBack
 	t.Lost += other.Lost
 	t.Silent += other.Silent
 	t.Retained += other.Retained
