@@ -93,15 +93,20 @@ func (j *Job) load(ctx context.Context) (Checkpoint, error) {
 	if err := j.driver.loadFirstUse(ctx); err != nil {
 		return Checkpoint{}, err
 	}
-	initial, loaded := j.checkpoint()
-	if loaded { // a deleted checkpoint must not bring committed ticks back
+	known, loaded := j.checkpoint()
+	initial := known
+	if loaded { // if the checkpoint was deleted, an outdated copy must not bring ticks back
 		initial = j.plan().past(j.now())
 	}
 	c, err := j.driver.loads.ask(ctx, loadRequest{j.name, initial})
-	if err == nil {
-		j.remember(c)
+	if err != nil {
+		return c, err
 	}
-	return c, err
+	if j.remember(c); c.equal(initial) && !c.Next.Equal(known.Next) {
+		j.warn("schedule: checkpoint was deleted, and starts again now; backfill ticks that are missing",
+			"last_known", known.Done)
+	}
+	return c, nil
 }
 
 // move replaces the checkpoint without running a tick.

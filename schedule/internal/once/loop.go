@@ -139,7 +139,7 @@ func (l *loop) settle(ctx context.Context, at time.Time) bool {
 			return true
 		}
 	}
-	read, _ := l.driver.config.Access.Engine.ReadJob(ctx, l.name)
+	read, _ := l.driver.config.Access.Engine.Jobs().ReadJob(ctx, l.name)
 	last := read.Runs().Find(at)
 	if !read.Answered() || last.Status == ledger.StatusRunning {
 		return false

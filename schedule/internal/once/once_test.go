@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -164,12 +165,17 @@ func TestEditedCheckpointIsObeyed(t *testing.T) {
 func TestDeletedCheckpointRepeatsNothing(t *testing.T) {
 	inBubble(t, func(s *service) {
 		s.define(s.added, "bill", every(1), nil)
+		var log strings.Builder
+		s.options = []schedule.Option{schedule.WithLogger(slog.New(slog.NewTextHandler(&log, nil)))}
 		s.start(1)
 		until(2.5)
 		s.store.Store(checkpointtest.New())
 		until(4.5)
 		if calls := s.callsOf("bill"); len(calls) < 3 || !calls[2].At.After(minute(2)) {
 			s.Errorf("got %+v, want only later ticks", calls)
+		}
+		if s.stop(); !strings.Contains(log.String(), "checkpoint was deleted") {
+			s.Errorf("got no warning in %s", &log)
 		}
 	})
 }

@@ -20,7 +20,7 @@ func (l *loop) try(ctx context.Context, t claim.Tick) time.Time {
 		return atOnce
 	}
 	defer held.release()
-	read, _ := l.driver.config.Access.Engine.ReadJob(ctx, l.name)
+	read, _ := l.driver.config.Access.Engine.Jobs().ReadJob(ctx, l.name)
 	if !read.Answered() {
 		l.inStep = false
 		l.noteProblem(t.At, causeNodes, "too few nodes answer")
