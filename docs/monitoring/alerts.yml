@@ -92,6 +92,27 @@ groups:
             Read the errors with `quorumlock history {{ $labels.quorumlock_job_name }}`. To stop the
             job until it is fixed, `quorumlock pause {{ $labels.quorumlock_job_name }} REASON`.
 
+      # A tick of WithExactlyOnce blocks the later ones, so JobKeepsFailing counts only one failure.
+      # A replica that cannot reach the database is ignored if another knows better. The last part
+      # allows one long run that has had no error.
+      - alert: JobOwesTicks
+        expr: |
+          time() - max by (job, quorumlock_job_name) (quorumlock_job_owed_time_seconds) > 600
+          unless on (job, quorumlock_job_name) quorumlock_job_owed_ticks == 0
+          unless job:quorumlock_job_paused:max == 1
+          unless on (job, quorumlock_job_name) (
+            quorumlock_job_owed_ticks == 1
+            and quorumlock_job_running == 1
+            unless ignoring (error_type) quorumlock_job_owed_error
+          )
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.quorumlock_job_name }} has owed a tick for {{ $value | humanizeDuration }}"
+          description: >-
+            The status page shows the last error. Fix the cause, and the ticks run by themselves.
+            Skip a tick only if its work is not needed.
+
       # While a run hangs, later ticks are skipped, or with OverlapAllow they hang too. Neither
       # counts as a failure. The part after "or" covers a run that is not in the history, such as a
       # manual run of an earlier version. A job that is merely slower than its interval still

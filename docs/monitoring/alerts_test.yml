@@ -23,6 +23,31 @@ tests:
       - { eval_time: 5m, alertname: JobKeepsFailing, exp_alerts: [] }
       - { eval_time: 11m, alertname: JobNeedsAHand, exp_alerts: [] }
 
+  - name: an owed tick raises an alert until it commits; a pause, a long run and a stale replica do not
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_job_owed_time_seconds{job="shop",instance="a",quorumlock_job_name="bill"}', values: '0x15 stale' }
+      - { series: 'quorumlock_job_owed_ticks{job="shop",instance="a",quorumlock_job_name="bill"}', values: '1x15 0x5' }
+      - { series: 'quorumlock_job_running{job="shop",instance="a",quorumlock_job_name="bill"}', values: '1x15 0x5' }
+      - { series: 'quorumlock_job_owed_error{job="shop",instance="a",quorumlock_job_name="bill",error_type="run"}', values: '1x15 stale' }
+      - { series: 'quorumlock_job_owed_time_seconds{job="shop",instance="a",quorumlock_job_name="paused"}', values: '0x20' }
+      - { series: 'quorumlock_job_paused{job="shop",instance="a",quorumlock_job_name="paused"}', values: '1x20' }
+      - { series: 'quorumlock_job_owed_time_seconds{job="shop",instance="a",quorumlock_job_name="long"}', values: '0x20' }
+      - { series: 'quorumlock_job_owed_ticks{job="shop",instance="a",quorumlock_job_name="long"}', values: '1x20' }
+      - { series: 'quorumlock_job_running{job="shop",instance="a",quorumlock_job_name="long"}', values: '1x20' }
+      - { series: 'quorumlock_job_owed_time_seconds{job="shop",instance="a",quorumlock_job_name="stale"}', values: '0x20' }
+      - { series: 'quorumlock_job_owed_ticks{job="shop",instance="b",quorumlock_job_name="stale"}', values: '0x20' }
+    alert_rule_test:
+      - { eval_time: 12m, alertname: JobOwesTicks, exp_alerts: [] }
+      - eval_time: 13m
+        alertname: JobOwesTicks
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, quorumlock_job_name: bill }
+            exp_annotations:
+              summary: "bill has owed a tick for 13m 0s"
+              description: "The status page shows the last error. Fix the cause, and the ticks run by themselves. Skip a tick only if its work is not needed."
+      - { eval_time: 17m, alertname: JobOwesTicks, exp_alerts: [] }
+
   - name: a manual run resolves the alert, even after its replica is gone, until the next failure
     interval: 1m
     input_series:
