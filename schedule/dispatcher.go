@@ -187,12 +187,12 @@ func (d *dispatcher) reportSkipped(j *job, at time.Time, manual bool, err error)
 	if errors.Is(err, claim.ErrTurnCanceled) {
 		return
 	}
-	if j.row != nil && j.isRemoved() {
-		return // the tick no longer exists, or belongs to the row's next job
-	}
 	tick := Tick{Job: j.name, At: at.UTC(), Attempt: 1, Manual: manual}
 	if !manual {
 		j.recovery.Claimed(tick.At, err)
+	}
+	if j.row != nil && j.isRemoved() && !errors.Is(err, ErrTickOverlap) {
+		return // the tick no longer exists, or belongs to the row's next job
 	}
 	d.tickLog.NotRun(tick.Job, tick.At, err)
 	if errors.Is(err, claim.ErrTickWaits) { // this replica may still run it

@@ -84,7 +84,7 @@ func (r *registry) newJob(p parsedJob) *job {
 		ticks:    claim.Template{Grace: o.grace, CatchUpWindow: o.catchUp.Within},
 		active:   new(atomic.Int64), removed: make(chan struct{}), row: p.row}
 	if j.deleted = j.removed; j.row != nil {
-		j.run, j.deleted, j.active = j.row.call, j.row.deleted, &j.row.active
+		j.run, j.deleted, j.active = j.row.follow(j), j.row.deleted, &j.row.active
 	}
 	if r.dispatcher.ticksWait && o.grace == 0 {
 		j.ticks = j.ticks.WithLongGrace(sp)
@@ -97,6 +97,7 @@ func (r *registry) newJob(p parsedJob) *job {
 	j.ticks.Recorder.SetZones(sp.Zones(r.times.location))
 	j.claimer = &claim.Claimer{Access: r.access, Job: name, AllowOverlap: o.overlap == OverlapAllow,
 		WaitForRun: o.overlap == OverlapWait, HasCheckpoint: o.exactlyOnce,
+		Offset:      sp.Bounds.Offset,
 		MaxAttempts: o.attempts, FinishCommit: true, Now: r.clock.Now, Window: r.window,
 		Abandoned: &r.abandoned, Controls: r.controls, StoresResults: j.ticks.Recorder.KeepsResults(),
 		Rank: r.roster.NewJob(name, sp.Description(), j.row != nil)}

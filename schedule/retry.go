@@ -41,18 +41,22 @@ func (r retrier) callWithRetries(
 			errors.As(err, new(permanentError)) {
 			return err
 		}
-		if r.shutdown.Err() == nil && !j.isDeleted() {
+		if r.shutdown.Err() == nil && !j.isDeleted() && !j.hasMoved(tick) {
 			r.log.Warn("schedule: run failed; retrying", "job", safetext.Text(j.name), "at", tick.At,
 				"retry", tick.Retry+1, "backoff", backoff, "error", safetext.ShortError(err))
 			g.RecordRetry(tick.Retry+1, r.clock.Now().Add(backoff), err)
 		}
-		ready := r.backOff(ctx, j, g, backoff, &slotWait)
+		unmoved, stop := j.untilMoved(ctx, tick)
+		ready := r.backOff(unmoved, j, g, backoff, &slotWait)
+		stop()
 		if ready && j.row != nil {
 			r.rereadForRetry(ctx, j)
 		}
 		switch {
 		case ctx.Err() != nil:
 			return err
+		case j.hasMoved(tick): // a failure, because no further attempt may follow either
+			return fmt.Errorf("%w (not retried because the job was rescheduled)", err)
 		case r.shutdown.Err() != nil:
 			return fmt.Errorf("%w (%w because of Shutdown)", err, errNotRetried)
 		case j.isDeleted():

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // A rowSource is what a row needs from the follower of its Source; see source.Follower.
@@ -13,19 +15,71 @@ type rowSource interface {
 }
 
 // A row is what the successive jobs of one row share. New times or options replace the job, but a
-// run in progress keeps its retries.
+// run in progress keeps its retries while the row has its tick.
 type row struct {
 	source  rowSource
-	run     atomic.Pointer[func(context.Context, Tick) error] // the newest
-	deleted chan struct{}                                     // closed when deleted or invalid
-	active  atomic.Int64                                      // runs in progress
-	unseen  atomic.Bool                                       // a tick could not read the row
-	options uint64                                            // their digest; only Put uses it
+	newest  atomic.Pointer[rowVersion]
+	deleted chan struct{} // closed when deleted or invalid
+	active  atomic.Int64  // runs in progress
+	unseen  atomic.Bool   // a tick could not read the row
+
+	when, options uint64 // their digests; only Put uses them
 }
 
-func (r *row) call(ctx context.Context, tick Tick) error { return (*r.run.Load())(ctx, tick) }
+// A rowVersion is a row during the life of one of its jobs.
+type rowVersion struct {
+	spec     *spec.Spec
+	run      atomic.Pointer[func(context.Context, Tick) error] // as the Source last returned it
+	replaced chan struct{}                                     // closed when the row has a newer version
+}
+
+// follow makes j the row's newest job, and returns the function for j's runs. That calls the row's
+// newest Run, but never one that was read after the row had lost the tick.
+func (r *row) follow(j *job) func(context.Context, Tick) error {
+	own := &rowVersion{spec: &j.spec, replaced: make(chan struct{})}
+	own.run.Store(new(j.run))
+	r.unseen.Store(false)
+	if old := r.newest.Swap(own); old != nil {
+		close(old.replaced)
+	}
+	return func(ctx context.Context, tick Tick) error {
+		v := r.newest.Load()
+		if v.lacks(j, tick) {
+			v = own
+		}
+		return (*v.run.Load())(ctx, tick)
+	}
+}
+
+// lacks reports whether an edit has taken a tick of j from the row. A new offset does not.
+func (v *rowVersion) lacks(j *job, tick Tick) bool {
+	return v.spec != &j.spec && !tick.Manual && !tick.Rerun && j.spec.Has(tick.At) &&
+		!v.spec.Has(tick.At) && !v.spec.Has(tick.At.Add(v.spec.Bounds.Offset-j.spec.Bounds.Offset))
+}
+
+// hasMoved reports whether the job is a row that no longer has the tick.
+func (j *job) hasMoved(tick Tick) bool { return j.row != nil && j.row.newest.Load().lacks(j, tick) }
+
+// untilMoved returns a context that also ends when hasMoved becomes true.
+func (j *job) untilMoved(ctx context.Context, tick Tick) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	if j.row == nil {
+		return ctx, cancel
+	}
+	go func() {
+		defer cancel()
+		for v := j.row.newest.Load(); !v.lacks(j, tick); v = j.row.newest.Load() {
+			select {
+			case <-v.replaced:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return ctx, cancel
+}
 
 func (r *row) update(run func(context.Context, Tick) error) {
-	r.run.Store(&run)
+	r.newest.Load().run.Store(&run)
 	r.unseen.Store(false)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -31,14 +32,16 @@ type rowHost struct {
 	announcer *recovery.RowAnnouncer
 	unlister  *source.Unlister
 
-	firstUse time.Time // set before the first row is read
-	warnings int       // rows whose warnings were logged
+	firstUse time.Time                 // set before the first row is read
+	isFirst  bool                      // this replica has stored firstUse
+	loaded   atomic.Pointer[time.Time] // when the last load ended; nil before the first
+	warnings int                       // rows whose warnings were logged
 }
 
 // follow follows the Source until Shutdown. gocron must have started.
 func (h *rowHost) follow() {
-	ctx, ok := h.life.ctx, false
-	if h.firstUse, ok = source.FirstUse(ctx, h.access); !ok {
+	ctx := h.life.ctx
+	if h.firstUse, h.isFirst = source.FirstUse(ctx, h.access); ctx.Err() != nil {
 		return
 	}
 	rows := func() []*recovery.Job { return h.jobs.jobsOf(true) }
@@ -51,7 +54,13 @@ func (h *rowHost) follow() {
 }
 
 func (h *rowHost) Name(r Job) string { return r.Name }
-func (h *rowHost) Loaded()           { h.announcer.Loaded() }
+
+func (h *rowHost) Loaded() {
+	h.announcer.Loaded()
+	if h.loaded.Swap(new(h.clock.Now())) == nil && h.isFirst {
+		h.life.background.Go(func() { warnOfOverdueRows(h.log, h.jobs.jobsOf(true), h.firstUse) })
+	}
+}
 
 func (h *rowHost) Digest(r Job) uint64 {
 	return gocronx.Digest(&struct {
@@ -78,21 +87,30 @@ func (h *rowHost) Put(r Job) error {
 		h.Stop(r.Name)
 		return nil
 	}
+	if o := &p.options; p.spec.HasOneTick() && o.overlap == OverlapSkip && o.history > 0 &&
+		!o.exactlyOnce {
+		o.overlap = OverlapWait // the row may be moved during its run, and no later tick would follow
+	}
 	since, options := sinceOf(r, p.spec), gocronx.Digest(&p.options)
+	when := gocronx.Digest(&r.When)
 	p.row = &row{source: h, deleted: make(chan struct{})}
 	old := h.jobs.findRow(r.Name)
 	if old != nil {
 		p.row, since = old.row, old.sinceAfterEdit(p.spec, since, h.clock.Now())
 		if sameTimes(old.spec, p.spec) && options == p.row.options && since.Equal(old.since()) {
 			p.row.update(r.Run)
+			p.row.when = when
 			return nil
 		}
 		_ = h.registry.remove(old) // fails only after Shutdown
 	}
-	p.row.update(r.Run)
-	p.row.options = options
 	p.recovery = &recovery.Row{Since: since, FirstUse: h.firstUse,
-		Ask: func(answer func(time.Time, error)) { h.Ask(p.name, answer) }}
+		Edited: old != nil && (when != p.row.when || options != p.row.options),
+		Ask:    func(answer func(time.Time, error)) { h.Ask(p.name, answer) }}
+	if loaded := h.loaded.Load(); loaded != nil {
+		p.recovery.Unseen = *loaded
+	}
+	p.row.when, p.row.options = when, options
 	j, err := h.registry.insert(p, old)
 	switch {
 	case errors.Is(err, errShutDown):
@@ -113,6 +131,10 @@ func (h *rowHost) Stop(name string) {
 	close(j.row.deleted)
 	_ = h.registry.remove(j)
 	h.jobs.free(name, j)
+	if !j.spec.HasOneTick() { // no later schedule can inherit a reminder
+		j.recovery.Row.Stopped.Store(true)
+		h.announcer.Add(j.recovery)
+	}
 }
 
 // Deleted takes the job off the nodes' list.

@@ -43,7 +43,7 @@ func (s *startupTicks) due(jobs []*job, began, since, until time.Time) (ticks []
 			continue
 		}
 		for i, at := range times.All {
-			if at.After(until) || !j.spec.Includes(at) || at.Before(j.since()) {
+			if at.After(until) || !j.spec.Includes(at) {
 				continue
 			}
 			next := times.Next
@@ -51,7 +51,8 @@ func (s *startupTicks) due(jobs []*job, began, since, until time.Time) (ticks []
 				next = times.All[i+1]
 			}
 			t := dueTick{Tick: j.ticks.Tick(at, next), job: j,
-				dueHere: at.After(began) && at.After(s.clock.At(j.recovery.Added))}
+				dueHere: at.After(began) && at.After(s.clock.At(j.recovery.Added)) &&
+					!at.Before(j.since())}
 			ticks = append(ticks, startupTick{t, at.Equal(times.Due)})
 		}
 	}

@@ -79,6 +79,19 @@ func survivedRestart(j *script.Job) bool {
 		j.ScheduleSince < j.Since.Milliseconds()
 }
 
+// restoredSince returns how far back a node's data goes, in ms, including what it has loaded after
+// restarts.
+func restoredSince(j *script.Job) int64 {
+	since := j.Since.Milliseconds()
+	if survivedRestart(j) { // the schedule shares a hash with the ticks
+		since = j.ScheduleSince
+	}
+	if j.KeptSince > 0 {
+		since = min(since, j.KeptSince.Milliseconds())
+	}
+	return since
+}
+
 // IsNewSince reports whether no node has a schedule or a tick of the job from before the given
 // time.
 func (r Snapshot) IsNewSince(at time.Time) bool {
@@ -109,7 +122,7 @@ func (r Snapshot) FirstVoteTime(maxTTL time.Duration) time.Time {
 // LacksResult reports whether the result of the tick scheduled at the given time, in ms, is missing
 // although a node should have it. That requires all of the following:
 //
-//   - A node has stored the schedule since before the tick.
+//   - A node has kept its data, or has stored the schedule, since before the tick.
 //   - No node has pruned that period.
 //   - No node has a tick record that promises no result.
 //   - Later ticks do not show that the tick was handled.
@@ -123,7 +136,8 @@ func (r Snapshot) LacksResult(at int64, description string) (lacks bool) {
 			t.Record.Owner != "" && !script.PromisesResult(t.Record.State) {
 			return false
 		}
-		lacks = lacks || scheduleSince(j, description) < at
+		lacks = lacks || scheduleSince(j, description) < at ||
+			j != nil && j.Since > 0 && restoredSince(j) < at
 	}
 	return lacks && !r.wasHandled(at)
 }

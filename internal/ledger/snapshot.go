@@ -14,7 +14,7 @@ import (
 // whether every tick has been handled.
 type Snapshot struct {
 	// TrustRestored makes Tick trust the data that a restarted node has loaded from disk. The node
-	// then counts as having data for all ticks since it first stored the job's schedule.
+	// then counts as having data for all ticks since it was last empty.
 	TrustRestored bool
 
 	nodes  []*script.Job // nil for a node that did not answer
@@ -95,8 +95,8 @@ func (r Snapshot) Tick(at int64, granted vote.Set) []LateRead {
 			continue
 		}
 		t, since := r.ticks[i][at], j.Since.Milliseconds()
-		if r.TrustRestored && survivedRestart(j) { // the schedule shares a hash with the ticks
-			since = j.ScheduleSince
+		if r.TrustRestored {
+			since = restoredSince(j)
 		}
 		kept := prunedUpTo(j) < at || t.IsOpen()
 		reads[i] = LateRead{Forgot: since >= at && kept, Read: vote.Read{

@@ -14,6 +14,9 @@
 -- job has a pause record, its version, start and end follow, each after a comma. If the tick has a
 -- record, a space and the record follow: fencing token, state, owner token.
 --
+-- If the job has had another offset from WithSpread, the record of the same period with that offset
+-- counts as the record of the tick.
+--
 -- The fencing token exceeds that of the job's cancel record, even if the client's clock is behind.
 --
 -- maxttl.lua, node.lua, acquire.lua and marks.lua are prepended. As in acquire.lua, one call
@@ -22,8 +25,34 @@ local tick, leave = ARGV[10], ARGV[11] == 'leave' and not refusal
 local nameStart = tonumber(ARGV[12])
 local early = now / 1000 < tonumber(tick)
 
+-- offsetOf returns the offset, in seconds, in an owner token or a tick record; see OffsetSuffix.
+local function offsetOf(text) return tonumber(string.match(text, '%.s(%d+)%.c$') or 0) end
+
+-- periodRecord returns the newest record that the tick has with the offset of one of the schedules,
+-- which are given one on each line.
+local function periodRecord(hash, schedules, owner)
+  local ours, found, newest = offsetOf(owner), false, 0
+  for line in string.gmatch(schedules, '[^\n]+') do
+    local offset = 0
+    for n, unit in string.gmatch(string.match(line, ', plus (%w+)') or '', '(%d+)([hms])') do
+      offset = offset + n * (unit == 'h' and 3600 or unit == 'm' and 60 or 1)
+    end
+    local record = offset ~= ours
+      and call('HGET', hash, string.format('t%.0f', tick + (offset - ours) * 1000))
+    if record and (offsetOf(record) == offset or offsetOf(record) == 0) then
+      local fencing = tonumber(string.match(record, '^%d+') or 0)
+      if fencing > newest then found, newest = record, fencing end
+    end
+  end
+  return found
+end
+
 local function claim(lock, hash, owner, proposal)
-  local fields = call('HMGET', hash, 'low', 't' .. tick, 'gone', 'plan')
+  local fields = call('HMGET', hash, 'low', 't' .. tick, 'gone', 'plan', 'former')
+  if fields[4] and not fields[2] and string.sub(owner, -2) == '.c' then -- not for a request
+    fields[2] = periodRecord(hash, string.gsub(fields[4], '\n', ' ') .. '\n' .. (fields[5] or ''),
+      owner)
+  end
   local job = string.sub(lock, nameStart)
   local pause, cancel = unpack(call('HMGET', KEYS[4], 'pause 0 ' .. job, 'cancel 0 ' .. job))
   local canceled = cancel and string.match(cancel, '^%d+')

@@ -9,10 +9,23 @@ import (
 type Announcer struct {
 	Replica string        // its identity
 	Age     time.Duration // for how long it has had the job with this schedule
+
+	// For a row; see former.lua.
+	CountsAfter int64 // only later ticks count; in ms
+	Stopped     bool  // the row is deleted or invalid
 }
 
 // String encodes the announcer for announce.lua.
-func (a Announcer) String() string { return fmt.Sprintf("%d %s", a.Age.Milliseconds(), a.Replica) }
+func (a Announcer) String() string {
+	text := fmt.Sprintf("%d %s", a.Age.Milliseconds(), a.Replica)
+	switch {
+	case a.Stopped:
+		return "stopped:" + text
+	case a.CountsAfter > 0:
+		return fmt.Sprint(a.CountsAfter, ":", text)
+	}
+	return text
+}
 
 // A ScheduleConflict says that live replicas have different schedules for a job; see conflict.lua.
 // The zero value means that there is no conflict.

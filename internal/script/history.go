@@ -112,6 +112,7 @@ func (t Tick) IsOpen() bool {
 type Job struct {
 	Time          time.Duration // the node's clock
 	Since         time.Duration // a restart or eviction lost the records up to then; 0 if unknown
+	KeptSince     time.Duration // how far back the data goes that it loaded then; 0 if unknown
 	PrunedUpTo    int64         // ticks up to this time, in ms, were pruned
 	Holder        string        // owner token of the run lock; "" if it is free
 	Schedule      StoredSchedule
@@ -127,6 +128,7 @@ type Job struct {
 	Pause, Cancel, Drop Control // the job's control records, without its name; zero if there is none
 
 	Conflict ScheduleConflict
+	Former   []FormerSchedule // newest first
 }
 
 // jobHeadTexts is how many strings ticks.lua returns for every job. Groups of three follow them.
@@ -185,6 +187,11 @@ func parseJob(now time.Duration, texts []string) (job Job, err error) {
 		}
 		if texts[i] == "conflict" {
 			job.Conflict = parseConflict(texts[i+1])
+			continue
+		}
+		if texts[i] == "past" {
+			kept, _ := strconv.ParseInt(texts[i+2], 10, 64)
+			job.Former, job.KeptSince = parseFormer(texts[i+1]), toDuration(kept, time.Microsecond)
 			continue
 		}
 		if texts[i] == "zones" {

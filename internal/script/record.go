@@ -8,6 +8,9 @@ var planText string
 //go:embed conflict.lua
 var conflictText string
 
+//go:embed former.lua
+var formerText string
+
 //go:embed announce.lua
 var announceText string
 
@@ -22,7 +25,7 @@ var retryText string
 
 // The scripts that write to a job's hash without a lock.
 var (
-	Announce = newScriptWithMany("announce", openText+conflictText+planText+announceText,
+	Announce = newScriptWithMany("announce", openText+conflictText+formerText+planText+announceText,
 		shape{keys: 2, args: 6, ownKeys: 1, ownArgs: 5})
 	Result = newScriptWithMany("result", openText+dropText+planText+resultText,
 		shape{keys: 2, args: 5, ownKeys: 1, ownArgs: 4})

@@ -19,6 +19,8 @@
 --   - if a conflict of schedules is in force: 'conflict', that field (see conflict.lua) and '';
 --   - if the hash has the field zones: 'zones', that field (see note.lua) and '';
 --   - if ticks wait for a catch-up run: 'waiting', that field (see note.lua) and '';
+--   - if the job has former schedules, or the node has restarted with data: 'past', the field former
+--     (see former.lua), and how far back the node's data of the job goes, us;
 --   - for each stored tick: its scheduled time in ms, its tick record and its run result. If the
 --     tick has the field r<time> (see note.lua), 'retry', that field and '' follow.
 --
@@ -31,7 +33,7 @@
 local call = redis.call
 local time = call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
-local since = call('HGET', KEYS[3], 'since')
+local since, kept, evicts = unpack(call('HMGET', KEYS[3], 'since', 'kept', 'evicts'))
 local wanted, open = tonumber(ARGV[1]), ARGV[2] == 'open' or ARGV[2] == 'results'
 local maxReply = 384 * 1024 -- MaxReadReply
 local fieldsRead = 0
@@ -69,7 +71,7 @@ local function readJob(runLock, hash, counter, name)
     texts[#texts + 1] = text or ''
   end
   local job = call('HMGET', hash, 'plan', 'low', 'started', 'conflict', 'zones', 'waiting',
-    'gone')
+    'gone', 'former')
   local gone = since and (job[7] or goneUpTo(readMark(hash), job[1]))
   add(since and gone * 1000 > tonumber(since) and gone .. '000' or since)
   local holder = call('GET', runLock)
@@ -108,6 +110,12 @@ local function readJob(runLock, hash, counter, name)
     add('waiting')
     add(job[6])
     add('')
+  end
+  if job[8] or since and kept then
+    add('past')
+    add(job[8])
+    add(since and kept
+      and string.format('%.0f', math.max(tonumber(kept), tonumber(evicts or 0), gone * 1000)))
   end
   for _, t in ipairs(selectTicks(hash)) do
     local tick = call('HMGET', hash, 't' .. t, 'e' .. t, 'r' .. t)

@@ -25,6 +25,7 @@ type Claimer struct {
 	Job           string
 	AllowOverlap  bool              // runs take no run lock
 	WaitForRun    bool              // a tick that meets a run waits; see ErrTickWaits
+	Offset        time.Duration     // from WithSpread
 	StoresResults bool              // runs store their results
 	HasCheckpoint bool              // a database decides which ticks run; see ClaimOwed
 	MaxAttempts   int               // how often an interrupted tick may be started; 0 means 1
@@ -183,7 +184,7 @@ func (c *Claimer) newRequest(
 	if c.HasCheckpoint {
 		token += ledger.CheckpointSuffix
 	}
-	token += ledger.ClaimSuffix
+	token += ledger.OffsetSuffix(c.Offset) + ledger.ClaimSuffix
 	return quorum.Claim{Name: c.lockName(), Token: token, TTL: ttl, Deadline: until, Tick: tick,
 		Retention: recordTTL}
 }

@@ -48,6 +48,7 @@ func (j *Job) classify(
 		if t.Waited = f.waitsForRun(j.policy); t.Waited {
 			j.waited.add(t.ID())
 		}
+		t.carried = d.action == startCarried
 		b.open, by[d.action] = append(b.open, t), append(by[d.action], t)
 		b.follow(v, t, f, d)
 	}
@@ -57,7 +58,7 @@ func (j *Job) classify(
 	}
 	b.missed, b.lost = by[reportMissed], by[reportLost]
 	b.paused, b.skipped = by[closePaused], by[closeSkipped]
-	b.toRun = slices.Concat(by[startAttempt], by[startCatchUp], by[startWaiting])
+	b.toRun = slices.Concat(by[startAttempt], by[startCatchUp], by[startCarried], by[startWaiting])
 	b.blocked = obstacles{paused: v.pause.InForce(), runLock: v.held, runsHere: j.Host.Running(),
 		attemptNext: len(by[startAttempt]) > 0, attemptLater: len(by[awaitAttempt]) > 0,
 	}.delayRuns(j.policy)

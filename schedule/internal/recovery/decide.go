@@ -43,6 +43,7 @@ type facts struct {
 	restarted   bool // most nodes have restarted since the tick was due
 	undecidable bool // only joining nodes could decide the tick
 	leftRow     bool // the job is a row, and no longer has this time
+	newOffset   bool // the job has the tick at another time now, because WithSpread has changed
 
 	// What operators have asked for.
 	paused   bool // the tick was due during a pause
@@ -50,6 +51,7 @@ type facts struct {
 	canceled bool // Cancel was called after its first attempt had started
 
 	// For a tick that has not run.
+	carried      bool // a former schedule had it too, and could still start it on time
 	metRun       bool // it was due during a run
 	replaced     bool // it met a run, and a newer tick is due, waits or has a record
 	reportBegun  bool // some node records it as missed
@@ -65,7 +67,7 @@ type facts struct {
 	newerReplica bool          // a replica with the job has started after this one
 
 	// Evidence that a tick did not finish, for when most nodes have lost their data.
-	owed        bool // this replica knows that; see Job.owes
+	owed        bool // this replica knows that (Job.owes), or the nodes list it as waiting
 	lacksResult bool // a node that should have its result has none
 	staleRecord bool // but later runs show that its run was over long before the loss
 	wasOpen     bool // this replica's previous scan left it open
@@ -86,6 +88,7 @@ const (
 	reportLost   action = "report as lost"
 	startAttempt action = "start the next attempt"
 	startCatchUp action = "start a catch-up run"
+	startCarried action = "start as if on time"
 	startWaiting action = "start after the run in progress"
 )
 
@@ -125,10 +128,14 @@ func decideNotRun(p policy, f facts) decision {
 	switch {
 	case f.leftRow:
 		return ignore.because("its row no longer has that time")
+	case f.newOffset:
+		return ignore.because("the tick with the new offset takes its place")
 	case f.waitsForRun(p) && f.replaced:
 		return closeSkipped.because("only the newest tick waits for a run")
 	case f.waitsForRun(p):
 		return startWaiting.because("it was due during a run")
+	case f.carried && !f.paused && !f.dropped && !f.reportBegun:
+		return startCarried.because("the former schedule would still have started it")
 	case f.mayStartOnTime():
 		return awaitStart.because("it is within Grace")
 	case f.paused:
@@ -159,7 +166,7 @@ func decideStarted(p policy, f facts) decision {
 	switch {
 	case f.mayStartOnTime():
 		return awaitStart.because("it is within Grace")
-	case f.nextAttempt > 0 && f.nextAttempt <= p.attempts && !f.canceled:
+	case f.nextAttempt > 0 && f.nextAttempt <= p.attempts && !f.canceled && !f.leftRow:
 		return decideAttempt(f)
 	case f.running:
 		return keepOpen.because("its run may be in progress")

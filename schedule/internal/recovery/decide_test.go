@@ -9,7 +9,7 @@ import (
 
 // What the nodes' records say about a tick.
 const (
-	closed   = ledger.LateClosed    // it has a result, or was skipped or reported
+	closed   = ledger.LateClosed    // it ran, or was skipped or reported, with any offset
 	notRun   = ledger.LateMissed    // no replica can have run it
 	started  = ledger.LateLost      // a replica may have started it, and it has no result
 	dataLost = ledger.LateForgotten // most nodes have restarted or lost their data since it was due
@@ -45,6 +45,8 @@ var decisions = []struct {
 	{"was seen closed by this replica earlier", catchUp2In1h,
 		facts{records: notRun, skimmed: true}, ignore},
 	{"is no longer a time of its row", catchUp2In1h, facts{records: notRun, leftRow: true}, ignore},
+	{"has moved, because WithSpread has changed", catchUp2In1h,
+		facts{records: notRun, newOffset: true}, ignore},
 	{"met a run, but during a pause", overlapWait,
 		facts{records: notRun, metRun: true, paused: true}, closePaused},
 	{"met a run, but a replica began to report it", overlapWait,
@@ -55,6 +57,12 @@ var decisions = []struct {
 		facts{records: notRun, metRun: true, overdue: 24 * time.Hour}, startWaiting},
 	{"met a run, within Grace", overlapWait,
 		facts{records: notRun, metRun: true, overdue: inGrace}, startWaiting},
+	{"would be within Grace under the former schedule, but was paused", defaults,
+		facts{records: notRun, carried: true, paused: true}, closePaused},
+	{"would be within Grace under the former schedule, but was dropped", defaults,
+		facts{records: notRun, carried: true, dropped: true}, reportMissed},
+	{"would be within Grace under the former schedule, as with a wider spread", defaults,
+		facts{records: notRun, carried: true}, startCarried},
 	{"is within a long Grace, but 30 s old and from before a restart", catchUp2In1h,
 		facts{records: notRun, overdue: inGrace, restarted: true, age: 30 * time.Second}, startCatchUp},
 	{"is within Grace", catchUp2In1h, facts{records: notRun, overdue: inGrace}, awaitStart},
@@ -96,6 +104,8 @@ var decisions = []struct {
 		facts{records: started, nextAttempt: 0, stoppedFor: time.Minute}, reportLost},
 	{"was interrupted and canceled", threeAttempts,
 		facts{records: started, nextAttempt: 2, canceled: true, stoppedFor: time.Minute}, reportLost},
+	{"was interrupted, and is no longer a time of its row", threeAttempts,
+		facts{records: started, nextAttempt: 2, leftRow: true, stoppedFor: time.Minute}, reportLost},
 	{"has attempts left, but too few nodes with its data answer", threeAttempts,
 		facts{records: started, nextAttempt: 2, fewNodes: true, stoppedFor: time.Minute}, keepOpen},
 	{"has attempts left, and holds its run lock", threeAttempts,
@@ -120,13 +130,13 @@ var decisions = []struct {
 		facts{records: dataLost, paused: true, owed: true}, ignore},
 	{"may still hold its run lock", defaults,
 		facts{records: dataLost, lacksResult: true, running: true}, keepOpen},
-	{"was undecided, waiting or interrupted on this replica", catchUp2In1h,
+	{"was waiting, undecided or interrupted, or its row came after it", catchUp2In1h,
 		facts{records: dataLost, owed: true}, reportLost},
 	{"lacks its result on a node, and this replica saw it open", defaults,
 		facts{records: dataLost, lacksResult: true, staleRecord: true, wasOpen: true}, reportLost},
 	{"lacks its result on a node, but later runs show that it was over", defaults,
 		facts{records: dataLost, lacksResult: true, staleRecord: true}, ignore},
-	{"lacks its result on a node that knew the job", threeAttempts,
+	{"lacks its result on a node that kept its data", threeAttempts,
 		facts{records: dataLost, lacksResult: true}, reportLost},
 	{"left no sign that it did not finish", catchUp2In1h, facts{records: dataLost}, ignore},
 

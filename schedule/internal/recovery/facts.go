@@ -19,6 +19,7 @@ type view struct {
 	now    time.Time
 
 	history func() ledger.JobHistory // merged on first use
+	lineage *lineage
 	pause   script.Pause
 	holder  string // of the run lock; "" if unknown
 	held    bool   // the run lock may be held
@@ -30,7 +31,8 @@ func (j *Job) newView(r ledger.Snapshot, voters vote.Set, now time.Time) *view {
 	// runs the tick may have different options.
 	holder, held := r.RunLockHolder(j.access.MaxTTL)
 	return &view{Snapshot: r, job: j, voters: voters, now: now, holder: holder, held: held,
-		history: sync.OnceValue(r.History), pause: j.controls.Pause(j.name, r.Pause().Pause())}
+		history: sync.OnceValue(r.History), pause: j.controls.Pause(j.name, r.Pause().Pause()),
+		lineage: j.newLineage(r)}
 }
 
 // factsOf returns the facts about a tick, except those that depend on newer ticks. It also adds to
@@ -38,13 +40,20 @@ func (j *Job) newView(r ledger.Snapshot, voters vote.Set, now time.Time) *view {
 func (v *view) factsOf(t *pastTick) facts {
 	j, id, reads := v.job, t.ID(), v.Tick(t.ID(), v.voters)
 	f := facts{records: ledger.DecideLate(reads, j.Claimer.IsAbandoned)}
+	if f.records != ledger.LateClosed && f.records != ledger.LateLost {
+		f.records = v.periodRecords(*t, f.records)
+	}
 	if f.records == ledger.LateClosed { // as nearly all ticks are
 		return f
 	}
 	t.dataLoss, t.Trusted = f.records == ledger.LateForgotten, j.trustedNodes(reads)
 	f.age, f.overdue = v.now.Sub(t.At), v.now.Sub(t.cutoff)
 	f.skimmed, f.taken, f.restarted = j.state.skimmed.covers(id), j.isTaken(reads), v.RestartedSince(id)
-	f.leftRow, f.paused = t.dropped, v.pause.Covers(id)
+	f.paused = v.pause.Covers(id)
+	if t.recorded && !j.Spec.Has(t.At) {
+		f.newOffset = v.lineage.hasNewOffset(t.At)
+		f.leftRow = j.Row != nil && !f.newOffset
+	}
 	switch f.records {
 	case ledger.LateLost:
 		t.Retry = ledger.DecideAttempt(reads, j.Claimer.IsAbandoned)
@@ -56,15 +65,27 @@ func (v *view) factsOf(t *pastTick) facts {
 	case ledger.LateForgotten:
 		f.running, f.owed, f.wasOpen = v.mayBeRunning(*t), j.owes(id), j.state.wasOpen(id)
 		f.lacksResult = v.LacksResult(id, j.Ticks.Recorder.Description())
+		f.owed = f.owed || isListed(v.Waiting(), *t) || isListed(v.WaitingForRun(), *t)
 		f.staleRecord = v.HasStaleRecord(id)
 	default:
 		f.undecidable = ledger.StaysUndecided(reads, j.access.Engine.Joining())
 		f.dropped = id < j.controls.DroppedBefore(j.name, v.Drop())
+		f.leftRow = f.leftRow || t.recorded && j.Row != nil && j.Row.Since.Sub(v.now) > maxSinceLead
+		f.carried = v.isCarried(*t)
 		f.reportBegun = slices.ContainsFunc(reads, hasReport)
 		f.metRun = j.metRun(v.Snapshot, v.history, *t)
 		f.replaced = f.metRun && j.isReplaced(v.history(), *t)
 	}
 	return f
+}
+
+// isCarried reports whether a former schedule could still start a tick on time, while no timer of
+// the present schedule will.
+func (v *view) isCarried(t pastTick) bool {
+	if v.now.Before(t.cutoff) {
+		return t.inherited
+	}
+	return v.now.Before(v.lineage.formerTime(t.At).Add(t.cutoff.Sub(t.At)))
 }
 
 // mayBeRunning reports whether the run of t may hold the run lock.

@@ -76,6 +76,9 @@ func (s *Scanner) Adopt(j *Job) *Job {
 	if old := j.current.Load(); old != nil && old.Spec.Description() == j.Spec.Description() {
 		j.firstAdded = cmp.Or(old.firstAdded, old.Added)
 	}
+	if j.Row != nil {
+		j.adoptRow(j.current.Load())
+	}
 	return j
 }
 
@@ -94,7 +97,7 @@ func (j *Job) resume(now time.Time) {
 		s.skim, s.skimmed = skimState{from: j.Scanner.config.Clock.At(s.added)}, span{}
 	}
 	s.skim.allowed = j.leftToWatchers && len(s.open) == 0
-	s.times, s.finishedAt = nil, time.Time{}
+	s.times, s.finishedAt, s.inheritedUntil = nil, time.Time{}, 0
 	if first := now.Add(j.firstScanDelay()); s.nextScan.IsZero() || first.Before(s.nextScan) {
 		s.nextScan = first
 	}

@@ -40,6 +40,19 @@ func (j *Job) YieldsToRequest(ctx context.Context) bool {
 		return false
 	}
 	r, _ := j.access.Engine.ReadJob(ctx, j.name)
+	return runsRequest(r)
+}
+
+// keepWatch renews the watch while ticks must yield to a request. The refreshes of a row are too
+// rare for that.
+func (j *Job) keepWatch(r ledger.Snapshot, b backlog) {
+	if b.running > 0 && j.policy.catchUp.Last > 0 && runsRequest(r) {
+		j.Watch()
+	}
+}
+
+// runsRequest reports whether a manual run or a rerun is in progress.
+func runsRequest(r ledger.Snapshot) bool {
 	return slices.ContainsFunc(r.History().Ticks, func(t ledger.TickStatus) bool {
 		return t.Status == ledger.StatusRunning && (t.Manual || t.Rerun)
 	})
@@ -57,10 +70,11 @@ func (j *Job) withRecordedTicks(
 		i, inSchedule := slices.BinarySearchFunc(scheduled, at, func(a, b time.Time) int {
 			return a.Truncate(time.Millisecond).Compare(b)
 		})
-		if inSchedule || at.After(now) {
+		isTick := func(t pastTick) bool { return t.ID() == at.UnixMilli() }
+		if inSchedule || at.After(now) || slices.ContainsFunc(expired, isTick) {
 			continue
 		}
-		t := pastTick{Tick: j.Ticks.UnscheduledTick(at, j.recordTTL(now)), dropped: j.Row != nil}
+		t := pastTick{Tick: j.Ticks.UnscheduledTick(at, j.recordTTL(now)), recorded: true}
 		t.cutoff = cutoff(t.Tick, scheduled[i:], j.Scanner.config.ClockLag)
 		ticks = append(ticks, t)
 	}

@@ -57,7 +57,7 @@ func (j *Job) resolveOne(ctx context.Context, b backlog, ticks []pastTick, now t
 			b.paused = nil
 		}
 	case len(b.toRun) > 0 && !b.blocked:
-		if j.startRun(ctx, late, b.toRun[0].Tick) {
+		if j.startRun(ctx, late, b.toRun[0]) {
 			delete(b.suspects, b.toRun[0].ID())
 			b.toRun, b.blocked = b.toRun[1:], true
 			if len(b.toRun) > 0 && j.policy.allowOverlap {
@@ -69,15 +69,16 @@ func (j *Job) resolveOne(ctx context.Context, b backlog, ticks []pastTick, now t
 }
 
 // startRun starts a catch-up run or a further attempt if a slot is free, and reports whether it did.
-func (j *Job) startRun(ctx context.Context, late *claim.LateClaim, t claim.Tick) bool {
-	if j.lacksSlot(t) {
+func (j *Job) startRun(ctx context.Context, late *claim.LateClaim, t pastTick) bool {
+	if j.lacksSlot(t.Tick) {
 		return false
 	}
-	g := late.Start(ctx, t)
+	g := late.Start(ctx, t.Tick)
 	if g != nil {
-		if j.needsSlot(t) {
+		if j.needsSlot(t.Tick) {
 			g.Slot, j.slot = j.slot, nil
 		}
+		g.Missed = g.Missed && !t.carried
 		j.Host.StartRun(g)
 	}
 	return g != nil

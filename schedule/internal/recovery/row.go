@@ -1,15 +1,18 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
@@ -22,14 +25,47 @@ const MaxRowAge = claim.MinRecordTTL - 24*time.Hour
 type Row struct {
 	Since    time.Time // when the job got its times; zero if unknown, and for a one-time job
 	FirstUse time.Time // when a replica of these nodes first had a source
+	// Unseen is when this replica last saw the table without this version. It is zero in the first
+	// load.
+	Unseen time.Time
+	// Edited means that the Job replaces one of the same row with another definition or options.
+	Edited bool
+	// Stopped is set when the row is deleted or invalid. Announce then says only that.
+	Stopped atomic.Bool
 
 	// Ask reads the row again without blocking. If the row has changed, the Job is removed before
 	// answer is called.
 	Ask func(answer func(validUntil time.Time, err error))
 
+	former []script.FormerSchedule // of the Jobs that this one follows, newest first
+	reach  atomic.Int64            // the result of rowStart, in ms, if it has reached back to Since
+
 	mu             sync.Mutex // guards the fields below
 	validUntil     time.Time
 	asking, failed bool // failed: the last answer was an error
+}
+
+// adoptRow records what this replica knows of a row's past without the nodes. old is the previous
+// Job of the name, or nil.
+func (j *Job) adoptRow(old *Job) {
+	row, clock := j.Row, j.Scanner.config.Clock
+	added := clock.At(j.Added)
+	if row.Edited && old != nil && old.Row != nil {
+		since := later(clock.At(cmp.Or(old.firstAdded, old.Added)), old.Row.Since.Add(-time.Millisecond))
+		former := script.FormerSchedule{Description: old.Spec.Description(), Until: added.UnixMilli(),
+			Since: cmp.Or(old.Row.reach.Load(), since.UnixMilli())}
+		row.former = append([]script.FormerSchedule{former},
+			old.Row.former[:min(len(old.Row.former), script.MaxFormer-1)]...)
+	}
+	if row.Unseen.IsZero() {
+		return
+	}
+	// No replica may have known these ticks, so they are reported even if the nodes lose all data.
+	for _, at := range j.Spec.DueTimes(row.Unseen.Add(-maxSinceLead), added).All {
+		if !at.After(added) && !at.Before(row.Since) && (old == nil || !old.Spec.Has(at)) {
+			j.local.addUnresolved(at)
+		}
+	}
 }
 
 // confirmed reports whether the job is known to be current. If not, it asks the source, whose
@@ -78,19 +114,14 @@ func (j *Job) rowStart(history func() ledger.JobHistory, known time.Time) time.T
 			return false
 		}
 		ended := t.Status == ledger.StatusDone || t.Status == ledger.StatusFailed
-		return ended && t.Began.Add(time.Second).Before(known) || !j.isScheduled(t.At)
+		return ended && t.Began.Add(time.Second).Before(known) || !j.Spec.Has(t.At)
 	}
 	if !j.Row.Since.IsZero() && owed.Before(known) &&
 		!slices.ContainsFunc(history().Ticks, ofOtherSchedule) {
+		j.Row.reach.Store(owed.UnixMilli())
 		return owed
 	}
 	return later(known, since)
-}
-
-// isScheduled reports whether the job's schedule has a tick in the millisecond of at.
-func (j *Job) isScheduled(at time.Time) bool {
-	next := j.Spec.NextTimes(at.Add(-time.Nanosecond), 1)
-	return len(next) > 0 && next[0].UnixMilli() == at.UnixMilli()
 }
 
 // RowOwes reports whether a tick from before this replica had the row counts, and neither it nor a
@@ -102,10 +133,10 @@ func (j *Job) RowOwes(ctx context.Context, at time.Time) bool {
 	}
 	known := j.Scanner.config.Clock.At(j.Added)
 	if stored := r.ScheduleSince(j.Ticks.Recorder.Description()); !stored.IsZero() {
-		known = slices.MinFunc([]time.Time{known, stored}, time.Time.Compare)
+		known = earlier(known, stored)
 	}
 	history := sync.OnceValue(r.History)
-	return at.After(j.rowStart(history, known)) &&
+	return (at.After(j.rowStart(history, known)) || !j.newLineage(r).formerTime(at).IsZero()) &&
 		!slices.ContainsFunc(history().Ticks, func(t ledger.TickStatus) bool {
 			return !t.Manual && t.Token != 0 && t.Status != ledger.StatusOpen && !t.At.Before(at)
 		})

@@ -3,6 +3,7 @@ package recovery
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
@@ -43,14 +44,19 @@ type pastTick struct {
 	claim.Tick
 	cutoff   time.Time // from this time on, no replica starts the tick on time
 	dataLoss bool      // most nodes have restarted since the tick was due
-	dropped  bool      // it is not among a row's times, so it counts only if a run has begun
+
+	recorded  bool // only the nodes' records list it; see withRecordedTicks
+	inherited bool // it is older than the job's schedule; see lineage
+	carried   bool // its run takes the place of an on-time run
 }
 
 // scan checks the job's ticks after from, resolves as many as it can, and schedules the next scan.
 func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) {
 	j.Ticks.Recorder.CopyResults(r)
 	expired, nextExpiry := j.expiredTicks(from, now)
-	ticks := j.withRecordedTicks(r, expired, from, now)
+	lineage := j.newLineage(r)
+	scheduled := append(lineage.inheritedTicks(r, from, now), expired...)
+	ticks := j.withRecordedTicks(r, scheduled, from, now)
 	b := j.classify(r, allNodes, ticks, now)
 	if len(b.toRun) > 0 && !b.blocked &&
 		(j.yieldToNextTick(b.toRun[0]) || j.lacksSlot(b.toRun[0].Tick)) {
@@ -67,6 +73,7 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) 
 	}
 	b.recheckBy(j.closeOverdueRuns(ctx, r, now))
 	j.storeWaiting(r, b)
+	j.keepWatch(r, b)
 	j.state.open, j.state.suspects = b.open, b.suspects
 	j.state.sawSchedule = j.state.sawSchedule || r.HasSchedule()
 	if len(b.open) == 0 && nextExpiry.IsZero() {
@@ -75,6 +82,9 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) 
 	j.attemptWaits.Store(len(b.toRun) > 0 && b.toRun[0].Retry.Number > 0)
 	j.catchUpWaits.Store(len(b.toRun) > 0 && b.toRun[0].Retry.Number == 0)
 	j.advance(expired, b.open)
+	if !j.isWatched() && !slices.ContainsFunc(b.open, func(t pastTick) bool { return t.inherited }) {
+		j.state.inheritedUntil = lineage.changed
+	}
 	if j.isWatched() || len(b.open) > b.running { // another replica may start a run at any time
 		b.recheckBy(now.Add(j.watchDelay() + j.watchJitter()))
 	}
@@ -113,6 +123,13 @@ func (j *Job) scanStart(r ledger.Snapshot, replicaStart time.Time) time.Time {
 	return later(later(from, j.state.closedUntil), r.PrunedUpTo())
 }
 
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
 func later(a, b time.Time) time.Time {
 	if b.After(a) {
 		return b
@@ -126,12 +143,7 @@ func later(a, b time.Time) time.Time {
 func (j *Job) expiredTicks(from, now time.Time) (ticks []pastTick, nextExpiry time.Time) {
 	times := j.state.times.Since(from)
 	for i, at := range times {
-		next := time.Time{}
-		if i+1 < len(times) {
-			next = times[i+1]
-		}
-		t := pastTick{Tick: j.Ticks.Tick(at, next)}
-		t.cutoff = cutoff(t.Tick, times[i+1:], j.Scanner.config.ClockLag)
+		t := j.firstTick(times[i:])
 		expiry := t.cutoff
 		if soon := at.Add(j.watchDelay()); j.watchesStarts() && soon.Before(expiry) {
 			expiry = soon
@@ -142,6 +154,14 @@ func (j *Job) expiredTicks(from, now time.Time) (ticks []pastTick, nextExpiry ti
 		ticks = append(ticks, t)
 	}
 	return ticks, time.Time{}
+}
+
+// firstTick returns the tick at the first of some consecutive scheduled times.
+func (j *Job) firstTick(times []time.Time) pastTick {
+	var first [2]time.Time
+	copy(first[:], times)
+	t := j.Ticks.Tick(first[0], first[1])
+	return pastTick{Tick: t, cutoff: cutoff(t, times[1:], j.Scanner.config.ClockLag)}
 }
 
 // cutoff returns the time from which no replica starts t on time: when Grace expires, or when even

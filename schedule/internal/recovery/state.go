@@ -27,6 +27,8 @@ type scanState struct {
 	sawSchedule bool                // a node has had a stored schedule of the job
 	skimmed     span                // the ticks that skims closed before the first scan
 	skim        skimState
+
+	inheritedUntil int64 // lineage.changed, once all inherited ticks are closed
 }
 
 // wasOpen reports whether the last scan left the tick open.

@@ -64,6 +64,9 @@ func isListed(list []time.Time, t pastTick) bool {
 // isReplaced reports whether a tick after t is due or has a record. It reads the clock again,
 // because the scan may have stalled.
 func (j *Job) isReplaced(history ledger.JobHistory, t pastTick) bool {
+	if j.Row != nil && j.Spec.HasOneTick() { // a later record is that of the time before a move
+		return false
+	}
 	return !t.Next.IsZero() && !j.Scanner.config.Clock.Now().Before(t.Next) ||
 		slices.ContainsFunc(history.Ticks, func(other ledger.TickStatus) bool {
 			return other.At.UnixMilli() > t.ID() && other.Token != 0 && !other.Manual

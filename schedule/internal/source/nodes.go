@@ -2,10 +2,13 @@ package source
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
@@ -15,6 +18,10 @@ const (
 	recordTTL = time.Minute
 	// unlistDelay lets the last announcement or run result of a job reach the nodes first.
 	unlistDelay = time.Second
+	// maxMissed is how many forget records a replica keeps for nodes that are down. The other nodes
+	// keep the first maxLasting of those for as long as a job stays listed, so that they survive a
+	// deploy.
+	maxMissed, maxLasting = 100_000, 500
 )
 
 // NewRefresh returns the record that makes all replicas load their source. Its version exceeds the
@@ -25,8 +32,8 @@ func NewRefresh(now time.Time, stamp int64) script.Control {
 }
 
 // FirstUse returns when a replica of these nodes first had a source. If none had, it stores the
-// present time. It blocks until a majority has answered, and returns false if ctx ends first.
-func FirstUse(ctx context.Context, access bridge.Access) (time.Time, bool) {
+// present time, and isNew is true. It blocks until a majority has answered, or until ctx ends.
+func FirstUse(ctx context.Context, access bridge.Access) (_ time.Time, isNew bool) {
 	for {
 		nodes, errs, err := access.Engine.ReadControls(ctx, script.SourceKey)
 		if access.ReadError("", "", errs, err) == nil {
@@ -36,7 +43,7 @@ func FirstUse(ctx context.Context, access bridge.Access) (time.Time, bool) {
 					By: access.Identity}
 				access.Engine.RepairControls(ctx, []script.Control{record}) // even if pauses fill the hash
 			}
-			return time.UnixMicro(record.Version), true
+			return time.UnixMicro(record.Version), !found
 		}
 		if !claim.Sleep(ctx, time.Second) {
 			return time.Time{}, false
@@ -55,12 +62,20 @@ func NewUnlister() *Unlister { return &Unlister{queue[struct{}]{added: make(sign
 func (u *Unlister) Add(name string) { u.deleted.add(name, struct{}{}) }
 
 // Run writes the forget records until ctx ends. It omits the names for which inUse is true by then.
+// A node that has missed a record would list the job again, so Run repeats it for that node.
 func (u *Unlister) Run(
 	ctx context.Context, access bridge.Access, now func() time.Time, inUse func(name string) bool,
 ) {
-	for u.deleted.added.await(ctx, nil) {
+	var missed []string
+	var check <-chan time.Time
+	for u.deleted.added.await(ctx, check) {
 		names, _ := u.deleted.take()
 		claim.Sleep(ctx, unlistDelay)
+		if len(missed) > 0 {
+			if _, errs, err := access.Engine.PollControls(ctx); err == nil && !anyDown(errs) {
+				names, missed = append(names, missed...), nil
+			}
+		}
 		var records []script.Control
 		at := now()
 		for _, name := range names {
@@ -70,12 +85,41 @@ func (u *Unlister) Run(
 					Expires:    at.Add(recordTTL).UnixMilli()})
 			}
 		}
-		errs, err := access.Engine.WriteControls(ctx, records...)
-		if access.ReadError("", "", errs, err) != nil {
-			for _, r := range records {
-				u.Add(r.Job)
-			}
-			claim.Sleep(ctx, retryInterval)
+		if missed, check = u.write(ctx, access, records, missed), nil; len(missed) > 0 {
+			check = time.After(recordTTL / 2)
 		}
 	}
+}
+
+// write writes forget records, and appends their names to missed if only a minority lacks them.
+func (u *Unlister) write(
+	ctx context.Context, access bridge.Access, records []script.Control, missed []string,
+) []string {
+	if len(records) == 0 {
+		return missed
+	}
+	switch errs, err := access.Engine.WriteControls(ctx, records...); {
+	case access.ReadError("", "", errs, err) != nil:
+		for _, r := range records {
+			u.Add(r.Job)
+		}
+		claim.Sleep(ctx, retryInterval)
+	case anyDown(errs):
+		var lasting []script.Control
+		for _, r := range records[:min(len(records), maxMissed-len(missed))] {
+			if missed = append(missed, r.Job); len(missed) <= maxLasting {
+				r.Expires += claim.MinRecordTTL.Milliseconds()
+				lasting = append(lasting, r)
+			}
+		}
+		access.Engine.RepairControls(ctx, lasting)
+	}
+	return missed
+}
+
+// anyDown reports whether a node has failed. A joining node has no list yet.
+func anyDown(errs []quorum.NodeErr) bool {
+	return slices.ContainsFunc(errs, func(e quorum.NodeErr) bool {
+		return !errors.Is(e.Err, quorum.ErrJoining)
+	})
 }

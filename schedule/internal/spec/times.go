@@ -170,3 +170,31 @@ func (p *PastTimes) Covers(after, now time.Time) bool {
 	return p != nil && !after.Before(p.after) &&
 		(p.ends || len(p.all) > 1 && p.all[len(p.all)-2].After(now))
 }
+
+// Has reports whether the schedule has a tick in the millisecond of at.
+func (s Spec) Has(at time.Time) bool {
+	next := s.NextTimes(at.Truncate(time.Millisecond).Add(-time.Nanosecond), 1)
+	return len(next) > 0 && next[0].UnixMilli() == at.UnixMilli() && s.Includes(next[0])
+}
+
+// LastTime returns the newest scheduled time in (after, until], or zero. It bisects the period, so
+// its cost does not depend on the number of ticks.
+func (s Spec) LastTime(after, until time.Time) (last time.Time) {
+	for from := after; ; from = after.Add(until.Sub(after) / 2) {
+		next := s.NextTimes(from, 1)
+		if len(next) > 0 && !next[0].After(until) && s.Includes(next[0]) {
+			last, after = next[0], next[0]
+		} else {
+			until = from
+		}
+		if last.IsZero() || until.Sub(after) < MinInterval {
+			return last
+		}
+	}
+}
+
+// HasOneTick reports whether the schedule is that of a one-time job with a single time.
+func (s Spec) HasOneTick() bool {
+	once, _ := s.Schedule.(gocron.OneTimeJobSchedule)
+	return len(once.StartAt) == 1
+}

@@ -1,0 +1,326 @@
+package schedule
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+)
+
+// A story is what happens to a database with one replica, which has started at minute 0.
+type story struct {
+	name    string
+	play    func(*database)
+	runs    string // the ticks of "job" that run, in order; * marks a catch-up run
+	reports string // see fleet.reports
+}
+
+// playAll plays each story. A later replica must then find nothing more to run or to report.
+func playAll(t *testing.T, stories []story) {
+	t.Parallel()
+	for _, s := range stories {
+		t.Run(s.name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				d := newDatabase(f)
+				d.start(WithConcurrency(1))
+				s.play(d)
+				d.sleepUntil(25 * time.Minute)
+				d.start()
+				d.sleepUntil(27 * time.Minute)
+				var runs []string
+				for _, run := range f.record.Runs("job") {
+					if runs = append(runs, run.At.Format("04:05")); run.Missed {
+						runs[len(runs)-1] += "*"
+					}
+				}
+				got, reports := strings.Join(runs, " "), strings.Join(f.reports(), ", ")
+				if got != s.runs || reports != s.reports {
+					t.Errorf("got the runs %q and the reports %q, want %q and %q", got, reports, s.runs,
+						s.reports)
+				}
+			})
+		})
+	}
+}
+
+func (d *database) atMinute(n float64) { d.sleepUntil(time.Duration(n * float64(time.Minute))) }
+
+// publish calls Refresh, and waits for the loads.
+func (d *database) publish() {
+	d.must(Refresh(context.Background(), d.operator))
+	time.Sleep(5 * second)
+}
+
+// remind makes the row "job" a reminder.
+func (d *database) remind(minute time.Duration, opts ...JobOption) {
+	d.set("", opts...)
+	d.change(func(j *Job) {
+		j.When = gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(d.at(minute * time.Minute)))
+	})
+}
+
+// fillSlot adds a row that has the slot from minute 1 to 11.
+func (d *database) fillSlot() {
+	d.put(Job{Name: "long", When: gocron.CronJob("1 0 * * *", false),
+		Run: (&replica{fleet: d.fleet}).recordingRun(10 * time.Minute)})
+}
+
+func TestEditKeepsTheTicksThatBothSchedulesHave(t *testing.T) {
+	late, short := WithCatchUp(5, time.Hour), WithGrace(30*second)
+	// whileDown edits the row after its tick of minute 5, which no replica was up for.
+	whileDown := func(before, edit func(*database)) func(*database) {
+		return func(d *database) {
+			d.set("5 0 * * 1-6", late)
+			d.publish()
+			before(d)
+			d.publish()
+			d.stop(d.replicas)
+			d.atMinute(8)
+			edit(d)
+			d.start()
+		}
+	}
+	nothing, everyDay := func(*database) {}, func(d *database) { d.set("4,5 0 * * *", late) }
+	playAll(t, []story{
+		{"a later stop, found by the tick", func(d *database) {
+			d.set("2,5 0 * * *", WithStopAt(d.at(time.Hour)))
+			d.publish()
+			d.atMinute(4)
+			d.change(func(j *Job) { j.Options = []JobOption{WithStopAt(d.at(2 * time.Hour))} })
+		}, "02:00 05:00", ""},
+		{"two edits while the tick waits for a slot", func(d *database) {
+			d.fillSlot()
+			d.set("5 0 * * 1-6")
+			d.publish()
+			d.atMinute(6)
+			d.set("5 0 * * 1-6 ")
+			d.publish()
+			d.set("3,5 0 * * *")
+			d.publish()
+		}, "05:00", ""},
+		{"a space while the source is down", func(d *database) {
+			d.set("5 0 * * *", short)
+			d.publish()
+			d.fail(databaseDown)
+			d.atMinute(8)
+			d.set("5 0 * * * ", short)
+			d.fail(nil)
+		}, "", "5+0"},
+		{"while no replica is up", whileDown(nothing, everyDay), "05:00*", ""},
+		{"but not after a deletion", whileDown((*database).delete, everyDay), "", ""},
+		{"nor from before the former Since", whileDown(func(d *database) {
+			d.change(func(j *Job) { j.Since = d.at(time.Hour) })
+		}, everyDay), "", ""},
+		{"nor if the edit suspends the row", whileDown(nothing, func(d *database) {
+			everyDay(d)
+			d.change(func(j *Job) { j.Since = d.at(15 * time.Minute) })
+		}), "", ""},
+		{"a job of Add gets a later stop", func(d *database) {
+			old := d.deploy("old", gocron.CronJob("5,7 0 * * *", false), 0, WithStopAt(d.at(6*time.Minute)))
+			d.atMinute(1)
+			old.stop()
+			d.atMinute(8)
+			d.deploy("new", gocron.CronJob("5,7 0 * * *", false), 0, WithStopAt(d.at(time.Hour)))
+		}, "", "5+0"},
+	})
+}
+
+// The tick of minute 5 is at 06:23 with the narrow spread, and at 16:23 with the wide one.
+func TestPeriodRunsOnceWhateverItsOffset(t *testing.T) {
+	none, narrow, wide := WithTags("none"), WithSpread(10*time.Minute), WithSpread(time.Hour)
+	var stories []story
+	for _, c := range []struct {
+		name     string
+		from, to JobOption
+		minute   float64
+		runs     string
+	}{
+		{"added after the run", none, wide, 8, "05:00"},
+		{"added just before the new time", none, narrow, 6.38, "05:00"},
+		{"widened after the run", narrow, wide, 8, "06:23"},
+		{"narrowed between the times", wide, narrow, 8, "06:23"},
+		{"removed between the times", wide, none, 8, "05:00"},
+		{"narrowed before both times", wide, narrow, 3, "06:23"},
+		{"narrowed after the run", wide, narrow, 18, "16:23"},
+	} {
+		stories = append(stories, story{"a row's spread is " + c.name, func(d *database) {
+			d.set("5 0 * * *", c.from, WithGrace(30*second))
+			d.publish()
+			d.atMinute(c.minute)
+			d.set("5 0 * * *", c.to, WithGrace(30*second))
+			d.publish()
+		}, c.runs, ""}, story{"beside an old replica, a spread is " + c.name, func(d *database) {
+			d.deploy("old", gocron.CronJob("5 0 * * *", false), 0, c.from)
+			d.atMinute(c.minute)
+			d.deploy("new", gocron.CronJob("5 0 * * *", false), 0, c.to)
+		}, c.runs, ""})
+	}
+	playAll(t, append(stories, story{"the offset grows by two intervals", func(d *database) {
+		d.set("*/5 0 * * *", narrow)
+		d.publish()
+		d.atMinute(7)
+		d.set("*/5 0 * * *", wide)
+		d.publish()
+	}, "01:23 06:23 21:23 26:23", ""}))
+}
+
+func TestRowWithoutEvidenceIsRunOrReported(t *testing.T) {
+	late, trust := WithCatchUp(5, time.Hour), WithCatchUpAfterRestart()
+	// inOutage creates a reminder that is due while the nodes are down.
+	inOutage := func(empty int, newReplica bool, opts ...JobOption) func(*database) {
+		return func(d *database) {
+			d.atMinute(4)
+			d.remind(5, opts...)
+			if newReplica {
+				d.stop(d.replicas)
+			}
+			d.powerCut(2*time.Minute, empty)
+			d.atMinute(7)
+			d.publish()
+		}
+	}
+	finished := func(empty int) func(*database) {
+		return func(d *database) {
+			d.remind(2, late, trust)
+			d.publish()
+			d.atMinute(4)
+			d.powerCut(time.Minute, empty)
+		}
+	}
+	waiting := func(opts ...JobOption) func(*database) {
+		return func(d *database) {
+			d.set("2,3 0 * * *", append(opts, WithGrace(second))...)
+			d.fillSlot()
+			d.stop(d.replicas)
+			d.atMinute(5)
+			d.edit(func() { j := d.rows["long"]; j.Since = d.at(0); d.rows["long"] = j })
+			r := d.start(WithConcurrency(1))
+			d.atMinute(6)
+			d.edit(func() { delete(d.rows, "long") })
+			r.crash()
+			d.powerCut(second, 0)
+		}
+	}
+	playAll(t, []story{
+		{"its options allow a run", inOutage(0, false, late, trust), "05:00*", ""},
+		{"they allow a run on a new replica", inOutage(0, true, late, trust), "05:00*", ""},
+		{"they allow no run", inOutage(0, true, late), "", "5+0 lost"},
+		{"one node has kept its data", inOutage(2, true, late, trust), "", "5+0 lost"},
+		{"only the replica knows that the row is new", inOutage(3, false, late, trust), "", "5+0 lost"},
+		{"a finished reminder, with data", finished(0), "02:00", ""},
+		{"a finished reminder, without data", finished(3), "02:00", ""},
+		{"the waiting ticks of a late row run", waiting(late, trust), "02:00* 03:00*", ""},
+		{"the waiting ticks of a late row are reported", waiting(late), "", "3+1 lost"},
+	})
+}
+
+func TestFirstUseNamesTheOverdueRowsOnce(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		d := newDatabase(f)
+		d.remind(2)
+		d.put(Job{Name: "frequent", When: everyMinute(), Since: d.at(0), Run: succeeds})
+		d.put(Job{Name: "not due", When: halfPast(), Since: d.at(0), Run: succeeds})
+		d.atMinute(5.5)
+		var log bytes.Buffer
+		logger := WithLogger(slog.New(slog.NewTextHandler(&log, nil)))
+		d.start(logger)
+		d.start(logger)
+		d.publish()
+		d.stop(d.replicas)
+		if strings.Count(log.String(), `jobs="[job frequent]" count=2`) != 1 {
+			t.Errorf("got the log %s, want one warning that names two rows", &log)
+		}
+	})
+}
+
+func TestOldTickNeverCallsAMovedRow(t *testing.T) {
+	retry := WithRetry(1, 10*time.Minute)
+	// first makes the row's run take some time and fail, and waits until minute 3.
+	first := func(d *database, takes time.Duration) {
+		d.change(func(j *Job) {
+			j.Run = func(ctx context.Context, tick Tick) error {
+				_ = (&replica{fleet: d.fleet}).recordingRun(takes)(ctx, tick)
+				return errDatabase
+			}
+		})
+		d.publish()
+		d.atMinute(3)
+	}
+	playAll(t, []story{
+		{"the retry finds the move", func(d *database) {
+			d.remind(2, retry, WithAttempts(2))
+			first(d, 0)
+			d.remind(20, retry, WithAttempts(2))
+		}, "02:00 20:00", ""},
+		{"the move ends the backoff", func(d *database) {
+			d.set("2 0 * * *", retry)
+			first(d, 0)
+			d.set("4 0 * * *", retry)
+			d.publish()
+		}, "02:00 04:00", ""},
+		{"an edit that keeps the period keeps the retry", func(d *database) {
+			d.set("2 0 * * *", retry)
+			first(d, 0)
+			d.set("2,50 0 * * *", retry, WithSpread(time.Hour))
+			d.publish()
+		}, "02:00 02:00", ""},
+		{"an interrupted run gets no attempt", func(d *database) {
+			d.remind(2, WithAttempts(2))
+			first(d, time.Hour)
+			d.replicas[0].crash()
+			d.remind(20, WithAttempts(2))
+			d.start()
+		}, "02:00 20:00", "2+0 lost"},
+		{"the new time waits for the run", func(d *database) {
+			d.remind(2, WithGrace(time.Minute))
+			first(d, 5*time.Minute)
+			d.remind(3, WithGrace(time.Minute))
+			d.start()
+		}, "02:00 03:00", ""},
+	})
+}
+
+func TestDeletedRowsStayUnlistedWhenANodeReturns(t *testing.T) {
+	t.Parallel()
+	for rows, deploy := range map[int]bool{3: true, 510: false} { // 500 get lasting records
+		t.Run(fmt.Sprint(rows), func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				d := newDatabase(f)
+				for _, name := range names(rows) {
+					d.put(Job{Name: name, When: everyHour(), Run: succeeds})
+				}
+				d.start()
+				f.nodes.Node(0).Stop()
+				d.edit(func() { clear(d.rows) })
+				if d.publish(); deploy {
+					d.stop(d.replicas)
+					d.start()
+				}
+				d.atMinute(2)
+				f.nodes.Node(0).Start()
+				d.atMinute(3)
+				if jobs, err := ReadJobs(f.Context(), d.operator); len(jobs) > 0 || err != nil {
+					t.Errorf("got %d jobs and %v, want none", len(jobs), err)
+				}
+			})
+		})
+	}
+}
+
+func TestTicksOfARowYieldToALongManualRun(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		d := newDatabase(f)
+		d.set("3 0 * * *", WithCatchUp(1, time.Hour))
+		d.change(func(j *Job) { j.Run = (&replica{fleet: f}).recordingRun(4 * time.Minute) })
+		d.start()
+		_, err := Trigger(f.Context(), d.operator, "job")
+		d.must(err)
+		d.atMinute(10)
+		f.wantRunsAfter(time.Minute, 3*time.Minute)
+	})
+}

@@ -1,0 +1,160 @@
+package recovery
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+)
+
+// A job's ticks count from when it got its schedule. But the schedule also inherits each earlier
+// tick that it shares with the schedule of that time. Ticks are compared without their offsets, so
+// a period keeps its one run if WithSpread changes (decision 46 in docs/design.md).
+
+// maxSinceLead is how far a row's Since may lie after the edit, by the database's clock. A later
+// Since means that the row was suspended, so it inherits nothing.
+const maxSinceLead = time.Minute
+
+// A lineage holds the other schedules of a job. Most jobs have none.
+type lineage struct {
+	job     *Job
+	own     []script.FormerSchedule   // those that this replica has had
+	byNode  [][]script.FormerSchedule // see ledger.Snapshot.OtherSchedules
+	others  map[string]spec.Other     // all of them, by description
+	changed int64                     // when the newest was replaced, in ms
+}
+
+func (j *Job) newLineage(r ledger.Snapshot) *lineage {
+	l := &lineage{job: j}
+	if j.Scanner.config.Slots == nil { // a Locker cannot start an inherited tick
+		return l
+	}
+	l.byNode, l.others = r.OtherSchedules(j.Ticks.Recorder.Description()), map[string]spec.Other{}
+	if j.Row != nil {
+		l.own = j.Row.former
+	}
+	for _, f := range l.all() {
+		if _, known := l.others[f.Description]; !known {
+			l.others[f.Description] = j.Spec.Other(f.Description)
+		}
+		l.changed = max(l.changed, f.Until)
+	}
+	return l
+}
+
+func (l *lineage) all() []script.FormerSchedule {
+	return append(slices.Concat(l.byNode...), l.own...)
+}
+
+// formerTime returns when a former schedule had the tick at the given time, or zero if the job does
+// not inherit the tick. A node that was down may have missed a change, so half must agree.
+func (l *lineage) formerTime(at time.Time) (former time.Time) {
+	if row := l.job.Row; row != nil && row.Since.Add(-maxSinceLead).UnixMilli() > l.changed {
+		return time.Time{}
+	}
+	if own := l.timeIn(l.own, at); !own.IsZero() {
+		return own
+	}
+	nodes := 0
+	for _, stored := range l.byNode {
+		if found := l.timeIn(stored, at); !found.IsZero() {
+			nodes, former = nodes+1, later(former, found)
+		}
+	}
+	if 2*nodes < len(l.byNode) {
+		return time.Time{}
+	}
+	return former
+}
+
+// timeIn is formerTime for one list of schedules. Every schedule since the tick must have had it.
+func (l *lineage) timeIn(list []script.FormerSchedule, at time.Time) (former time.Time) {
+	for _, f := range list {
+		other := l.others[f.Description]
+		switch then := other.Counterpart(at); {
+		case f.Until < earlier(then, at).UnixMilli():
+		case !other.Shares(at):
+			return former
+		case f.Since < min(then.UnixMilli(), f.Until) && l.continues(f.Description):
+			former = later(former, then)
+		}
+	}
+	return former
+}
+
+// continues reports whether the job can inherit from a schedule. A job of Add with another calendar
+// starts anew, because nothing shows whether a release in between lacked the job.
+func (l *lineage) continues(description string) bool {
+	return l.job.Row != nil ||
+		l.others[description].SameCalendar && description != l.job.Ticks.Recorder.Description()
+}
+
+// inheritedTicks returns the inherited ticks up to from, unless a scan has found them all closed.
+func (l *lineage) inheritedTicks(r ledger.Snapshot, from, now time.Time) (ticks []pastTick) {
+	j, first := l.job, from
+	if l.changed == j.state.inheritedUntil {
+		return nil
+	}
+	for _, f := range l.all() {
+		since := later(time.UnixMilli(f.Since), now.Add(-MaxRowAge))
+		if since.UnixMilli() < f.Until {
+			first = earlier(first, since.Add(j.Spec.Bounds.Offset-l.others[f.Description].Offset))
+		}
+	}
+	if first = later(first, r.PrunedUpTo()); !first.Before(from) {
+		return nil
+	}
+	times := j.Spec.PastTimes(first, now).All()
+	for i, at := range times {
+		if !at.After(from) && !at.After(now) && !l.formerTime(at).IsZero() {
+			t := j.firstTick(times[i:])
+			t.inherited = true
+			ticks = append(ticks, t)
+		}
+	}
+	return ticks
+}
+
+// hasNewOffset reports whether a tick of another schedule is in this one at another time.
+func (l *lineage) hasNewOffset(at time.Time) bool {
+	for description, other := range l.others {
+		shift := l.job.Spec.Bounds.Offset - other.Offset
+		if shift != 0 && l.continues(description) && l.job.Spec.Has(at.Add(shift)) &&
+			other.Shares(at.Add(shift)) {
+			return true
+		}
+	}
+	return false
+}
+
+// periodRecords says whether the period of a tick without a run was handled with another offset. It
+// returns LateClosed if so, LateUndecided if that is possible, and otherwise own. claim.lua makes
+// the same check for on-time claims.
+func (v *view) periodRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerdict {
+	for _, other := range v.lineage.others {
+		then := other.Counterpart(t.At)
+		if then.Equal(t.At) {
+			continue
+		}
+		if !then.After(v.PrunedUpTo()) && v.lineage.formerTime(t.At).Equal(then) {
+			return ledger.LateClosed
+		}
+		reads := v.Tick(then.UnixMilli(), v.voters)
+		if !slices.ContainsFunc(reads, func(r ledger.LateRead) bool {
+			offset := ledger.OffsetOf(r.Owner)
+			return r.Owner != "" && (offset == other.Offset || offset == 0 && !v.job.Spec.Has(then))
+		}) {
+			continue
+		}
+		switch verdict := ledger.DecideLate(reads, v.job.Claimer.IsAbandoned); verdict {
+		case ledger.LateMissed:
+		case ledger.LateUndecided:
+			own = verdict
+		default: // an interrupted run is recovered under its own time
+			return ledger.LateClosed
+		}
+	}
+	return own
+}

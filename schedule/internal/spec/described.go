@@ -1,0 +1,134 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+)
+
+// The parts of a description; see Spec.Description.
+var (
+	boundsPattern   = regexp.MustCompile(`(?s)^(.*?)(?:, plus (\w+))?(?:, from (\S+))?(?:, until (\S+))?$`)
+	zonePattern     = regexp.MustCompile(`^(.*), ([A-Za-z]\S*|local time .*)$`)
+	intervalPattern = regexp.MustCompile(`^every (?:(\d+) )?(hour|minute|second)s?$`)
+	daysPattern     = regexp.MustCompile(`^every (?:(\d+) )?(day|week|month)s?(?: on (.+))? at (.+)$`)
+)
+
+// An Other is another schedule that a job has had, rebuilt from its description. It says which
+// ticks of the present schedule it shares.
+type Other struct {
+	Offset time.Duration
+	// SameCalendar means that the schedules differ at most in offset, bounds and white space.
+	SameCalendar bool
+
+	shift  time.Duration // from a present tick to the other tick of the same period
+	bounds Spec          // has only Bounds
+	spec   func() Spec   // built on first use; has no ticks if the description cannot be read
+}
+
+// Other returns the schedule with a description, as compared with s.
+func (s Spec) Other(description string) Other {
+	parts := boundsPattern.FindStringSubmatch(description)
+	bounds := Bounds{DSTPolicy: s.Bounds.DSTPolicy}
+	bounds.Offset, _ = time.ParseDuration(parts[2]) // a missing part gives the zero value
+	bounds.StartAt, _ = time.Parse(time.RFC3339, parts[3])
+	bounds.StopAt, _ = time.Parse(time.RFC3339, parts[4])
+	words := func(text string) []string { return strings.Fields(strings.ReplaceAll(text, ",", " ,")) }
+	return Other{Offset: bounds.Offset, shift: bounds.Offset - s.Bounds.Offset,
+		bounds:       Spec{Bounds: bounds},
+		SameCalendar: slices.Equal(words(parts[1]), words(Describe(s.Schedule, s.Location))),
+		spec:         sync.OnceValue(func() Spec { return s.rebuild(parts[1], bounds) })}
+}
+
+// Counterpart returns the time that a present tick would have with the other offset.
+func (o Other) Counterpart(at time.Time) time.Time { return at.Add(o.shift) }
+
+// Shares reports whether the other schedule has the counterpart of a present tick.
+func (o Other) Shares(at time.Time) bool {
+	at = o.Counterpart(at)
+	return o.bounds.Includes(at) && (o.SameCalendar || o.spec().Has(at))
+}
+
+// rebuild is the inverse of Describe for recurring schedules.
+func (s Spec) rebuild(text string, bounds Bounds) Spec {
+	var err error
+	zone := time.UTC
+	if parts := zonePattern.FindStringSubmatch(text); parts != nil {
+		if text, zone = parts[1], s.Location; parts[2] != describeZone(zone) {
+			zone, err = time.LoadLocation(parts[2])
+		}
+	}
+	if when := describedJob(text, zone != time.UTC); when != nil && err == nil {
+		if other, err := New(when, zone, time.Unix(0, 0), bounds); err == nil {
+			return other
+		}
+	}
+	return Empty(time.UTC)
+}
+
+// describedJob returns the job with a description that lacks its zone, or nil.
+func describedJob(text string, zoned bool) gocron.JobDefinition {
+	if tab, ok := strings.CutPrefix(text, "crontab "); ok {
+		return gocron.CronJob(tab, true)
+	}
+	if parts := daysPattern.FindStringSubmatch(text); parts != nil {
+		stride, _ := strconv.ParseUint(cmp.Or(parts[1], "1"), 10, 16)
+		return describedDays(uint(stride), parts[2], splitList(parts[3]), splitList(parts[4]))
+	}
+	if parts := intervalPattern.FindStringSubmatch(text); parts != nil {
+		count, unit := cmp.Or(parts[1], "1"), parts[2][:1]
+		if zoned { // only a crontab names its zone
+			tabs := map[string]string{"h": "0 */%s * * *", "m": "*/%s * * * *", "s": "*/%s * * * * *"}
+			return gocron.CronJob(fmt.Sprintf(tabs[unit], count), true)
+		}
+		text = count + unit
+	}
+	if interval, err := time.ParseDuration(strings.TrimPrefix(text, "every ")); err == nil {
+		return gocron.DurationJob(interval)
+	}
+	return nil
+}
+
+// describedDays returns a daily, weekly or monthly job, or nil.
+func describedDays(stride uint, unit string, days, clocks []string) gocron.JobDefinition {
+	var times []time.Time
+	for _, clock := range clocks {
+		at, err := time.Parse(time.TimeOnly[:min(len(clock), len(time.TimeOnly))], clock)
+		if err != nil {
+			return nil
+		}
+		times = append(times, at)
+	}
+	weekly, monthly := gocron.WeeklyJobSchedule{AtTimes: times}, gocron.MonthlyJobSchedule{AtTimes: times}
+	for day := range time.Weekday(7) {
+		if slices.Contains(days, day.String()) {
+			weekly.DaysOfWeek = append(weekly.DaysOfWeek, day)
+		}
+	}
+	for day := -31; day <= 31; day++ {
+		if slices.Contains(days, dayOfMonth(day)) {
+			monthly.Days = append(monthly.Days, day)
+		}
+	}
+	switch {
+	case unit == "day":
+		return gocron.DailyJob(stride, atTimes(times))
+	case len(weekly.DaysOfWeek) > 0:
+		return definitionOf(weekly, stride)
+	case len(monthly.Days) > 0:
+		return definitionOf(monthly, stride)
+	}
+	return nil
+}
+
+// splitList is the inverse of joinList.
+func splitList(text string) []string {
+	return strings.Split(strings.Replace(text, " and ", ", ", 1), ", ")
+}

@@ -1,0 +1,49 @@
+package spec
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+)
+
+// A schedule with a tick every quarter of an hour shares exactly the ticks of each of these.
+func TestDescriptionGivesBackItsTicks(t *testing.T) {
+	t.Parallel()
+	now := time.Date(2026, 1, 28, 0, 1, 0, 0, time.UTC)
+	end := now.AddDate(0, 0, 6)
+	kathmandu, _ := time.LoadLocation("Asia/Kathmandu")
+	at := gocron.NewAtTimes(gocron.NewAtTime(9, 0, 0), gocron.NewAtTime(9, 0, 30),
+		gocron.NewAtTime(17, 45, 0))
+	present, _ := New(gocron.DurationJob(15*time.Minute), time.UTC, now, Bounds{})
+	for _, when := range []gocron.JobDefinition{
+		gocron.CronJob("0 9,10 * * 1-5 ", false), gocron.CronJob("0 9 * * 1", false),
+		gocron.CronJob("0 * * * *", false), gocron.CronJob("*/30 * * * *", false),
+		gocron.CronJob("CRON_TZ=Asia/Tokyo @daily", false), gocron.DurationJob(15 * time.Minute),
+		gocron.DurationJob(7 * time.Hour), gocron.DailyJob(2, at),
+		gocron.WeeklyJob(1, gocron.NewWeekdays(0, 1, 5), at),
+		gocron.MonthlyJob(1, gocron.NewDaysOfTheMonth(2, -1, -3), at),
+	} {
+		for zone, bounds := range map[*time.Location]Bounds{time.UTC: {StartAt: now.Add(time.Hour)},
+			kathmandu: {StartAt: now, StopAt: end.Add(-time.Hour), Offset: 83 * time.Second}} {
+			old, err := New(when, zone, now, bounds)
+			if err != nil {
+				t.Fatal(err)
+			}
+			other, ticks := present.Other(old.Description()), old.PastTimes(now, end).All()
+			for _, tick := range present.NextTimes(now, 6*96) {
+				if want := slices.ContainsFunc(ticks, tick.Add(bounds.Offset).Equal); other.Shares(tick) != want {
+					t.Errorf("%q shares %v: got %t, want %t", old.Description(), tick, !want, want)
+					break
+				}
+			}
+		}
+	}
+	for _, text := range []string{"", "\xff\n", "every month at 00:00", "every 0 days at 00:00",
+		"every day at 00:00, Mars", "crontab 0 0... (checksum 0)", "every -1s", "crontab TZ="} {
+		if present.Other(text).Shares(now.Add(-time.Minute)) {
+			t.Errorf("%q: got a shared tick, want none", text)
+		}
+	}
+}
