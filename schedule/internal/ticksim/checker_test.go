@@ -235,13 +235,13 @@ func (c *checker) onSkipped(e schedule.TickEvent) {
 }
 
 // startNodeFault records that node i is faulty from now until done is called.
-func (c *checker) startNodeFault(i int, restarts bool) (done func()) {
+func (c *checker) startNodeFault(i, kind int) (done func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	at := len(c.nodeFaults)
 	c.nodeFaults = append(c.nodeFaults, fault{from: time.Now(), what: fmt.Sprint("node ", i)})
-	if restarts {
-		c.nodeFaults[at].restarts = 1 << i
+	if kind >= restartsWithData {
+		c.nodeFaults[at].restarts, c.nodeFaults[at].empty = 1<<i, kind == restartsEmpty
 	}
 	return func() {
 		c.mu.Lock()

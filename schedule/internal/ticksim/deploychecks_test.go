@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/schedule"
 )
 
 // checkDeploys checks every tick of a simulation with deploys, and returns all violations.
@@ -33,7 +34,7 @@ func (c *checker) checkDeploys() []string {
 			tick.checkRuns()
 			tick.checkReports()
 			if ticks[ms] {
-				tick.checkOutcome()
+				tick.checkOutcome(tick.excuse)
 			}
 		}
 	}
@@ -138,7 +139,7 @@ func (c *checker) wasHealthy(r *attempt) bool {
 
 // checkOutcome checks that a due tick ran, was skipped or was reported, unless docs/guarantees.md
 // allows an exception.
-func (c tickCheck) checkOutcome() {
+func (c tickCheck) checkOutcome(excuse func() *excuse) {
 	c.counts.due.Add(1)
 	if len(c.h.runs) == 0 && !c.wasPaused(c.id) {
 		c.counts.missed.Add(1)
@@ -150,7 +151,10 @@ func (c tickCheck) checkOutcome() {
 	if c.isResolved(c.id) {
 		return
 	}
-	why := c.excuse()
+	why := noResultPromised
+	if !c.h.hasState(script.StateRun) {
+		why = excuse()
+	}
 	if why == nil {
 		c.counts.unreported.Add(1)
 		c.fail("was missed but not reported")
@@ -162,16 +166,10 @@ func (c tickCheck) checkOutcome() {
 
 // excuse returns why no replica was required to report the tick, or nil if a report was required.
 func (c tickCheck) excuse() *excuse {
-	if c.h.hasState(script.StateRun) {
-		return noResultPromised
-	}
 	if len(c.h.commits) == 0 && len(c.possiblePauses(c.id.job, c.at, c.at.Add(maxNodeSkew))) > 0 {
 		return possiblyPaused
 	}
 	why := jobGone
-	if c.sourced && !c.table.current(c.id.job).isDue(c.at) {
-		why = rowLostTime
-	}
 	for _, t := range c.registrations {
 		if !c.wasDue(t.job) {
 			continue
@@ -190,7 +188,7 @@ func (c tickCheck) excuse() *excuse {
 			return reporterGone
 		case c.majorityRestarted(c.at, deadline):
 			return restartBeforeReport
-		case !hadIt && !c.reachesBack(t) && !c.wasStored(t.job.every, c.at, deadline):
+		case !hadIt && !c.wasStored(t.job.every, c.at, deadline):
 			why = scheduleNotStored
 		default:
 			return nil
@@ -208,7 +206,7 @@ func (c tickCheck) reportableFrom(j jobConfig) time.Time {
 	for _, r := range c.h.runs {
 		from = latest(from, r.ended)
 	}
-	if j.catchUp == 0 && j.attempts == 1 && !c.waiting {
+	if j.catchUp == 0 && j.attempts == 1 && !c.waiting && j.overlap != schedule.OverlapWait {
 		return from
 	}
 	for _, r := range c.record.Runs(j.name) { // a catch-up run waits for the run in progress

@@ -53,6 +53,10 @@ var (
 		"No replica has the job any more.")
 	rowLostTime = newExcuse("unreported: its row lost the time before a report was due",
 		"For a row, that includes the unstarted ticks of its old times.")
+	rowUnknown = newExcuse("unreported: no replica knew the row in time, and Since does not cover it",
+		"No replica knew the row's times when the tick was due")
+	allDataGone = newExcuse("unreported: all nodes lost their data before the report",
+		"All nodes lost their data, and no replica is left that failed to decide the tick.")
 	reporterGone = newExcuse("unreported: the replica that committed the report was gone",
 		"The reporting replica crashes after it began to record the report")
 	restartBeforeReport = newExcuse("unreported: most nodes restarted before the report",

@@ -63,12 +63,17 @@ func (inj *nodeFaultInjector) run() {
 	}
 }
 
-// restartAll is a rolling restart of nodes without persistence.
+// restartAll is a rolling restart of nodes without persistence. Under a table, half of these
+// restarts keep the data, so that they excuse no missing report.
 func (inj *nodeFaultInjector) restartAll() {
-	inj.event("rolling restarts of empty nodes")
+	kind, event := restartsEmpty, "rolling restarts of empty nodes"
+	if inj.sourced && inj.rand.IntN(2) == 0 {
+		kind, event = restartsWithData, "rolling restarts of nodes with data"
+	}
+	inj.event(event)
 	for _, i := range inj.rand.Perm(len(inj.nodes)) {
 		if !inj.isOver() {
-			inj.failAs(i, restartsEmpty, between(inj.rand, time.Second, 5*time.Second))
+			inj.failAs(i, kind, between(inj.rand, time.Second, 5*time.Second))
 		}
 	}
 }
@@ -97,7 +102,7 @@ func (inj *nodeFaultInjector) fail(i int) {
 func (inj *nodeFaultInjector) failAs(i, kind int, down time.Duration) {
 	n := inj.nodes[i]
 	inj.counts.nodesFailed.Add(1)
-	done := inj.checker.startNodeFault(i, kind >= restartsWithData)
+	done := inj.checker.startNodeFault(i, kind)
 	inj.trace.Printf(n.Name(), "fault: %s for %v", nodeFaultNames[kind], down)
 	switch kind {
 	case partitioned:

@@ -44,6 +44,7 @@ type fault struct {
 	from, to time.Time // to is zero if the fault does not end
 	what     string
 	restarts uint64 // the bit of the node that restarts, if any
+	empty    bool   // that node loses its data
 }
 
 // A skewedClock is the synctest bubble's clock with an offset on the wall clock.

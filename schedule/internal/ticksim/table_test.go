@@ -50,6 +50,7 @@ type row struct {
 	jobConfig
 	times
 	shift     time.Duration // of the ticks from the multiples of the interval
+	offset    time.Duration // the part of shift that comes from the spread
 	state     string        // "", or why the row has no job: one of rowFaults
 	since     time.Time     // when the row got its times, or became valid
 	noSince   bool          // the source returns no Since
@@ -61,6 +62,7 @@ type row struct {
 type times struct {
 	interval, spread time.Duration
 	zoned            bool
+	stop             time.Time // of WithStopAt; after the simulation, or zero
 	once             time.Time // of a reminder
 }
 
@@ -142,7 +144,7 @@ func (tb *table) runEdits() {
 
 // edit makes one random change to a row.
 func (tb *table) edit(r row, index int) {
-	switch kind := tb.rand.IntN(4); {
+	switch kind := tb.rand.IntN(5); {
 	case r.state != "":
 		r.state, r.times = "", tb.randomTimes(index)
 		tb.store(r, "added")
@@ -152,6 +154,9 @@ func (tb *table) edit(r row, index int) {
 	case kind == 1:
 		r.settings = randomSettings(tb.rand)
 		tb.store(r, "new options")
+	case kind == 2 && r.interval > 0:
+		r.stop, r.spread = time.Now().AddDate(0, 1, 0), pick(tb.rand, r.spread, 30*time.Second-r.spread)
+		tb.store(r, "the same periods")
 	default:
 		r.times = tb.randomTimes(index)
 		tb.store(r, "rescheduled")
@@ -185,7 +190,7 @@ func (tb *table) store(r row, what string) {
 			r.since = old.since
 		}
 	}
-	if tb.waiting && r.overlap == schedule.OverlapSkip && r.history > 0 {
+	if (tb.waiting || r.interval == 0) && r.overlap == schedule.OverlapSkip && r.history > 0 {
 		r.overlap = schedule.OverlapWait
 	}
 	r.setTicks()
@@ -213,7 +218,7 @@ func (r *row) setTicks() {
 	if sum := sha256.Sum256([]byte(r.name)); r.spread > 0 {
 		shift = time.Duration(binary.BigEndian.Uint64(sum[:])%uint64(r.spread.Seconds())) * time.Second
 	}
-	r.jobConfig = grid
+	r.jobConfig, r.offset = grid, shift
 	switch {
 	case r.interval == 0:
 		r.when = func() gocron.JobDefinition {
@@ -250,6 +255,9 @@ func (r *row) jobs(p *process) []schedule.Job {
 	}
 	if r.spread > 0 {
 		j.Options = append(j.Options, schedule.WithSpread(r.spread))
+	}
+	if !r.stop.IsZero() {
+		j.Options = append(j.Options, schedule.WithStopAt(r.stop))
 	}
 	switch r.state {
 	case "deleted":

@@ -122,31 +122,27 @@ func (tb *table) check() []string {
 		if t.to = t.row.to; t.row.state != "" {
 			t.to = t.from // the process has no job
 		}
-		t.obstacles = tb.obstacles(t.by, t.job.catchUp > 0 || t.job.attempts > 1 || tb.waiting)
+		t.obstacles = tb.obstacles(t.by, t.job.catchUp > 0 || t.job.attempts > 1 ||
+			tb.waiting || t.job.overlap == schedule.OverlapWait)
 	}
 	c.checkBounds()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, name := range rowNames {
-		l, due := c.timelineOf(name), make(map[tickID]bool)
+		l, due := c.timelineOf(name), make(map[tickID]*row)
 		for _, r := range tb.rows[name] {
 			l.checkLoaded(r)
-			from := r.from
-			if r.interval == 0 {
-				from = time.Time{} // a reminder may be added after its time
-			}
-			for _, at := range r.due(from, cmp.Or(r.to, end)) {
+			for _, at := range tb.owed(r, end) {
 				id := tickID{name, at.UnixMilli()}
-				due[id], _ = true, c.logOf(id)
+				due[id], _ = r, c.logOf(id)
 			}
 		}
 		for id, h := range c.ticks {
 			if tick := (tickCheck{l, id, id.time(), h}); id.job == name {
 				tick.checkRowHadTime()
 				tick.checkReports()
-				if due[id] {
-					tick.checkClaimedOnTime()
-					tick.checkOutcome()
+				if due[id] != nil {
+					tick.checkPeriod(due[id])
 				}
 			}
 		}
@@ -209,9 +205,9 @@ func (c tickCheck) checkRowHadTime() {
 				continue
 			}
 			if r.to.IsZero() || awake.Sub(r.to) <= staleFor {
-				hadTime = hadTime || anyTime || r.isDue(c.at)
+				hadTime = hadTime || anyTime || r.isDue(c.at) || c.isInheritedBy(r)
 				gotItBack = gotItBack || r.interval > 0 && c.hadEarlier(r) &&
-					(r.noSince || !c.sawTimeLost(p, awake))
+					(r.noSince || !c.sawTimeLost(p, awake) || c.lossWentUnseen(r))
 			}
 		}
 		if !hadTime && gotItBack {
@@ -234,7 +230,9 @@ func (c tickCheck) checkRowHadTime() {
 // hadEarlier reports whether the tick is among the times of a version, and of one before the tick.
 func (c tickCheck) hadEarlier(r *row) bool {
 	return c.at.Add(-r.shift).UnixNano()%int64(r.interval) == 0 &&
-		slices.ContainsFunc(c.table.rows[r.name], func(old *row) bool { return old.isDue(c.at) })
+		slices.ContainsFunc(c.table.rows[r.name], func(old *row) bool {
+			return old.isDue(c.at.Add(old.offset - r.offset))
+		})
 }
 
 // sawTimeLost reports whether a process had received, before a time, that the row lost the tick.
@@ -250,9 +248,4 @@ func (c tickCheck) sawTimeLost(p *process, before time.Time) bool {
 		}
 	}
 	return had == nil
-}
-
-// reachesBack reports whether a process must check the tick although it got the row later.
-func (c tickCheck) reachesBack(t *registration) bool {
-	return t.row != nil && (t.row.interval == 0 || !t.row.noSince)
 }

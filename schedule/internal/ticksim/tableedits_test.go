@@ -1,0 +1,167 @@
+package ticksim
+
+import (
+	"slices"
+	"time"
+)
+
+// A row keeps a tick through its edits while each version has the tick's period: its time without
+// the offset of WithSpread.
+
+// hasPeriod reports whether a version has a period, whatever its Since is.
+func (r *row) hasPeriod(period time.Time) bool {
+	if r.interval == 0 {
+		return r.state == "" && r.once.Equal(period)
+	}
+	return r.state == "" && period.Add(r.offset-r.shift).UnixNano()%int64(r.interval) == 0
+}
+
+// keepers returns the versions from first on, up to one that lacks the period.
+func (tb *table) keepers(first *row, period time.Time) []*row {
+	all := tb.rows[first.name]
+	all = all[slices.Index(all, first):]
+	if i := slices.IndexFunc(all, func(r *row) bool { return !r.hasPeriod(period) }); i >= 0 {
+		return all[:i]
+	}
+	return all
+}
+
+// owed returns the ticks that were due while a version was current. It adds a later tick that the
+// next version has moved into the past with a smaller offset.
+func (tb *table) owed(r *row, end time.Time) []time.Time {
+	from := r.from
+	if r.interval == 0 {
+		from = time.Time{} // a reminder may be added after its time
+	}
+	if r.to.IsZero() {
+		return r.due(from, end)
+	}
+	return slices.DeleteFunc(r.due(from, r.to.Add(r.offset)), func(at time.Time) bool {
+		keepers := tb.keepers(r, at.Add(-r.offset))
+		return at.After(r.to) && (len(keepers) < 2 || keepers[1].offset == r.offset)
+	})
+}
+
+// isInheritedBy reports whether a version has kept the tick from an earlier one.
+func (c tickCheck) isInheritedBy(r *row) bool {
+	period := c.at.Add(-r.offset)
+	return slices.ContainsFunc(c.table.rows[r.name], func(old *row) bool {
+		return old.isDue(period.Add(old.offset)) && slices.Contains(c.table.keepers(old, period), r)
+	})
+}
+
+// counterpart returns the tick with the row's other offset. A row has at most two.
+func (c tickCheck) counterpart(r *row) (_ tickID, ok bool) {
+	for _, other := range c.table.rows[r.name] {
+		if other.offset != r.offset {
+			return tickID{r.name, c.at.Add(other.offset - r.offset).UnixMilli()}, true
+		}
+	}
+	return tickID{}, false
+}
+
+// checkPeriod checks that the period of a tick that was due under r has exactly one outcome.
+func (c tickCheck) checkPeriod(r *row) {
+	id, ok := c.counterpart(r)
+	if other := c.ticks[id]; ok && other != nil {
+		if len(c.h.runs) > 0 && len(other.runs) > 0 {
+			c.fail("ran with both offsets")
+		}
+		if len(c.h.runs) == 0 && !c.isResolved(c.id) && len(other.commits) > 0 {
+			moved := tickCheck{c.timeline, id, id.time(), other}
+			moved.checkOutcome(func() *excuse { return moved.rowExcuse(r, c.at.Add(-r.offset)) })
+			return
+		}
+	}
+	if other := c.ticks[id]; other == nil || len(other.commits) == 0 {
+		c.checkClaimedOnTime()
+	}
+	c.checkOutcome(func() *excuse { return c.rowExcuse(r, c.at.Add(-r.offset)) })
+}
+
+// rowExcuse is like excuse, for a period that was due under the version first.
+func (c tickCheck) rowExcuse(first *row, period time.Time) *excuse {
+	keepers, why := c.table.keepers(first, period), jobGone
+	if !keepers[len(keepers)-1].to.IsZero() {
+		why = rowLostTime
+	}
+	for _, t := range c.registrations {
+		deadline, ok := c.healthyFor(t, c.reportableFrom(t.job), reportWithin)
+		switch {
+		case !ok || !slices.Contains(keepers, t.row):
+		case c.reporterWasLost(c.h, c.restarted(c.at, deadline)):
+			return reporterGone
+		case c.allDataLost(c.at, deadline):
+			return allDataGone
+		case !c.canKnow(t, period):
+			why = rowUnknown
+		default:
+			return nil
+		}
+	}
+	return why
+}
+
+// canKnow reports whether a process can know that a period was due: from Since, from its own
+// earlier version of the row, or from the schedule that a healthy process stored in time.
+func (c tickCheck) canKnow(t *registration, period time.Time) bool {
+	if t.job.isDue(period.Add(t.row.offset)) && (t.row.interval == 0 || !t.row.noSince) {
+		return true
+	}
+	return slices.ContainsFunc(c.registrations, func(old *registration) bool {
+		at := period.Add(old.row.offset)
+		if !old.job.isDue(at) || !slices.Contains(c.table.keepers(old.row, period), t.row) ||
+			c.looksEnabledAgain(old.row, t, at) {
+			return false
+		}
+		if old.by == t.by {
+			return old.from.Before(at.Add(-time.Second))
+		}
+		// Only a load refreshes a row's stored schedule.
+		stored, ok := c.healthyFor(old, c.lastMajorityRestart(at), storedWithin+c.table.reload)
+		return ok && stored.Before(at)
+	})
+}
+
+// looksEnabledAgain reports whether two versions that processes received in a row, between old and
+// that of t, differ only in a Since after the tick. The edits between them went unseen.
+func (c tickCheck) looksEnabledAgain(old *row, t *registration, at time.Time) bool {
+	for _, next := range c.registrations {
+		if next.row.from.After(old.from) && !next.row.from.After(t.row.from) {
+			if next.row.times == old.times && next.row.since.After(latest(at, old.since)) {
+				return true
+			}
+			old = next.row
+		}
+	}
+	return false
+}
+
+// lossWentUnseen reports whether the row had the period before it got it back in r, and no healthy
+// process received a version in between.
+func (c tickCheck) lossWentUnseen(r *row) bool {
+	period, had := c.at.Add(-r.offset), make(map[*process]bool)
+	for _, t := range c.checker.registrations {
+		switch {
+		case t.row.name != r.name || !t.row.from.Before(r.from):
+		case t.job.isDue(period.Add(t.row.offset)):
+			had[t.by] = true
+		case !t.row.hasPeriod(period) && (had[t.by] || t.row.state == "") &&
+			!during(slices.Concat(t.by.faults, c.outages, c.nodeFaults),
+				t.from.Add(-reconnectTime), t.from.Add(time.Second)):
+			clear(had)
+		}
+	}
+	return len(had) > 0
+}
+
+// allDataLost reports whether every node restarted empty between two times.
+func (c *checker) allDataLost(from, to time.Time) bool {
+	var emptied uint64
+	for _, s := range c.nodeFaults {
+		if s.empty && during([]fault{s}, from, to) {
+			emptied |= s.restarts
+		}
+	}
+	return emptied == 1<<len(c.nodes)-1
+}
