@@ -238,7 +238,7 @@ func TestFirstUseNamesTheOverdueRowsOnce(t *testing.T) {
 	})
 }
 
-func TestOldTickNeverCallsAMovedRow(t *testing.T) {
+func TestOldTickNeverCallsAMovedReminder(t *testing.T) {
 	retry := WithRetry(1, 10*time.Minute)
 	// first makes the row's run take some time and fail, and waits until minute 3.
 	first := func(d *database, takes time.Duration) {
@@ -258,15 +258,15 @@ func TestOldTickNeverCallsAMovedRow(t *testing.T) {
 			d.remind(20, retry, WithAttempts(2))
 		}, "02:00 20:00", ""},
 		{"the move ends the backoff", func(d *database) {
-			d.set("2 0 * * *", retry)
+			d.remind(2, retry)
 			first(d, 0)
-			d.set("4 0 * * *", retry)
+			d.remind(4, retry)
 			d.publish()
 		}, "02:00 04:00", ""},
-		{"an edit that keeps the period keeps the retry", func(d *database) {
+		{"a recurring row keeps the retry", func(d *database) {
 			d.set("2 0 * * *", retry)
 			first(d, 0)
-			d.set("2,50 0 * * *", retry, WithSpread(time.Hour))
+			d.set("50 0 * * *", retry)
 			d.publish()
 		}, "02:00 02:00", ""},
 		{"an interrupted run gets no attempt", func(d *database) {

@@ -15,7 +15,7 @@ type rowSource interface {
 }
 
 // A row is what the successive jobs of one row share. New times or options replace the job, but a
-// run in progress keeps its retries while the row has its tick.
+// run in progress keeps its retries unless a one-time job has moved.
 type row struct {
 	source  rowSource
 	newest  atomic.Pointer[rowVersion]
@@ -34,7 +34,7 @@ type rowVersion struct {
 }
 
 // follow makes j the row's newest job, and returns the function for j's runs. That calls the row's
-// newest Run, but never one that was read after the row had lost the tick.
+// newest Run, unless that version lacks the tick.
 func (r *row) follow(j *job) func(context.Context, Tick) error {
 	own := &rowVersion{spec: &j.spec, replaced: make(chan struct{})}
 	own.run.Store(new(j.run))
@@ -51,13 +51,14 @@ func (r *row) follow(j *job) func(context.Context, Tick) error {
 	}
 }
 
-// lacks reports whether an edit has taken a tick of j from the row. A new offset does not.
+// lacks reports whether the row is a one-time job that an edit has moved away from a tick of j. Its
+// Run would do the work of the new time. A recurring row still wants its old tick finished.
 func (v *rowVersion) lacks(j *job, tick Tick) bool {
-	return v.spec != &j.spec && !tick.Manual && !tick.Rerun && j.spec.Has(tick.At) &&
-		!v.spec.Has(tick.At) && !v.spec.Has(tick.At.Add(v.spec.Bounds.Offset-j.spec.Bounds.Offset))
+	return v.spec != &j.spec && v.spec.IsOneTime() && !tick.Manual && !tick.Rerun &&
+		!v.spec.Has(tick.At)
 }
 
-// hasMoved reports whether the job is a row that no longer has the tick.
+// hasMoved reports whether the job is a one-time row that no longer has the tick.
 func (j *job) hasMoved(tick Tick) bool { return j.row != nil && j.row.newest.Load().lacks(j, tick) }
 
 // untilMoved returns a context that also ends when hasMoved becomes true.

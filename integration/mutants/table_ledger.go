@@ -102,12 +102,11 @@ var ledgerMutants = []Mutant{
 		Run:     "^(TestChangedOptionsCauseNoFalseReport)$",
 	},
 	{
-		Name: "an empty node counts as having data",
-		Rule: "only a node that still stores the job has data for its ticks",
-		File: "internal/ledger/snapshot.go",
-		Old: "if r.TrustRestored && survivedRestart(j) { // the schedule shares a hash with the ticks\n" +
-			"\t\t\tsince = j.ScheduleSince",
-		New:     "if r.TrustRestored {\n\t\t\tsince = 0",
+		Name:    "an empty node counts as having data",
+		Rule:    "only a node that still stores the job has data for its ticks",
+		File:    "internal/ledger/snapshot.go",
+		Old:     "since = restoredSince(j)",
+		New:     "since = 0",
 		Package: "./schedule",
 		Run:     "^(TestCatchUpAfterRestart)$",
 	},

@@ -30,6 +30,7 @@ type policy struct {
 	attempts     int  // WithAttempts; 0 means 1
 	allowOverlap bool // OverlapAllow
 	waitForRun   bool // OverlapWait
+	oneTime      bool // a one-time job
 }
 
 // facts is what a scan knows about one tick.
@@ -166,7 +167,7 @@ func decideStarted(p policy, f facts) decision {
 	switch {
 	case f.mayStartOnTime():
 		return awaitStart.because("it is within Grace")
-	case f.nextAttempt > 0 && f.nextAttempt <= p.attempts && !f.canceled && !f.leftRow:
+	case f.nextAttempt > 0 && f.nextAttempt <= p.attempts && !f.canceled && !(f.leftRow && p.oneTime):
 		return decideAttempt(f)
 	case f.running:
 		return keepOpen.because("its run may be in progress")

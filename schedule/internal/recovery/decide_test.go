@@ -104,7 +104,7 @@ var decisions = []struct {
 		facts{records: started, nextAttempt: 0, stoppedFor: time.Minute}, reportLost},
 	{"was interrupted and canceled", threeAttempts,
 		facts{records: started, nextAttempt: 2, canceled: true, stoppedFor: time.Minute}, reportLost},
-	{"was interrupted, and is no longer a time of its row", threeAttempts,
+	{"was interrupted, and its one-time row has moved", policy{attempts: 3, oneTime: true},
 		facts{records: started, nextAttempt: 2, leftRow: true, stoppedFor: time.Minute}, reportLost},
 	{"has attempts left, but too few nodes with its data answer", threeAttempts,
 		facts{records: started, nextAttempt: 2, fewNodes: true, stoppedFor: time.Minute}, keepOpen},
@@ -117,6 +117,8 @@ var decisions = []struct {
 		awaitAttempt},
 	{"was interrupted 5 s ago", threeAttempts,
 		facts{records: started, nextAttempt: 3, stoppedFor: 5 * time.Second}, startAttempt},
+	{"was interrupted, and its recurring row has new times", threeAttempts,
+		facts{records: started, nextAttempt: 2, leftRow: true, stoppedFor: time.Minute}, startAttempt},
 
 	// Most nodes have lost their data for the tick. It never runs, whatever the options are.
 	{"was seen closed before the loss", defaults,

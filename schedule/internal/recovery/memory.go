@@ -69,7 +69,7 @@ func (s *Scanner) Adopt(j *Job) *Job {
 	c := j.Claimer // late runs must follow the same options as on-time claims
 	j.name, j.access, j.rank, j.controls = c.Job, &s.config.Access, c.Rank, c.Controls
 	j.policy = policy{catchUp: j.CatchUp, attempts: c.MaxAttempts, allowOverlap: c.AllowOverlap,
-		waitForRun: c.WaitForRun}
+		waitForRun: c.WaitForRun, oneTime: j.Spec.IsOneTime()}
 	j.Scanner, j.leftToWatchers = s, !j.rank.Watches()
 	j.memory, j.reloaded = s.memories.get(j.name)
 	// No pass may have seen the previous Job: the passes start only once the nodes answer.

@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/go-co-op/gocron/v2"
-
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
@@ -103,7 +101,7 @@ func (j *Job) confirmed() bool {
 func (j *Job) rowStart(history func() ledger.JobHistory, known time.Time) time.Time {
 	since := j.Row.Since.Add(-time.Millisecond)
 	owed := later(later(since, j.Row.FirstUse), j.Scanner.config.Clock.Now().Add(-MaxRowAge))
-	if _, once := j.Spec.Schedule.(gocron.OneTimeJobSchedule); once && owed.Before(known) {
+	if j.policy.oneTime && owed.Before(known) {
 		return owed
 	}
 	// A tick after Since belongs to another schedule if it ran before this schedule was known, or is

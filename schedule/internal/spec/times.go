@@ -198,3 +198,9 @@ func (s Spec) HasOneTick() bool {
 	once, _ := s.Schedule.(gocron.OneTimeJobSchedule)
 	return len(once.StartAt) == 1
 }
+
+// IsOneTime reports whether the schedule is a list of times.
+func (s Spec) IsOneTime() bool {
+	_, once := s.Schedule.(gocron.OneTimeJobSchedule)
+	return once
+}
