@@ -23,9 +23,9 @@
 --
 -- The hash stores a tick's record in the field t<time>, and its run result in e<time>. A retry and
 -- the state lost must not overwrite the record of the first attempt (see the model "late" in
--- integration/model). They are stored as run results (see note.lua) with the outcomes try and
+-- integration/model). They are stored as run results (see result.lua) with the outcomes try and
 -- lost. A lost result keeps the result of the last attempt in place of the error text. The field
--- request names the newest manual run or rerun, for note.lua.
+-- request names the newest manual run or rerun, for announce.lua.
 --
 -- One call can commit the ticks of many jobs: it has all keys and arguments of the first job, then
 -- keys 1-2 and arguments 1-2 of each further one.

@@ -102,7 +102,7 @@ func parseTickRecord(text string) (TickRecord, error) {
 	return TickRecord{Fencing: fencing, State: fields[1], Owner: fields[2]}, nil
 }
 
-// ParseCommit parses the reply of commit.lua or note.lua.
+// ParseCommit parses the reply of commit.lua and of the scripts in record.go.
 func ParseCommit(text string) (Reply, error) {
 	if text == string(rune(Conflict)) || text == string(rune(Watch)) {
 		return Reply{Letter: text[0]}, nil
