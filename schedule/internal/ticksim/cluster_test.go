@@ -3,6 +3,7 @@ package ticksim
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
@@ -24,6 +25,7 @@ type cluster struct {
 	over       chan struct{}  // closed when fault injection ends
 	background sync.WaitGroup // background goroutines, mostly of processes that are ending
 	from       time.Time      // ticks after this time must run
+	stallEnd   atomic.Int64   // of the current or last stall, in Unix ns
 }
 
 const (
@@ -78,6 +80,9 @@ func (sc *scenario) run(counts *counts, trace *seeded.Trace) []string {
 			injectors.Go(s.run)
 		}
 		injectors.Go(newNodeFaultInjector(cl).run)
+	}
+	if !sc.faultFree && !sc.changing && !sc.operated {
+		injectors.Go(func() { cl.stallNodes(time.Minute, 15) })
 	}
 	if sc.sourced {
 		injectors.Go(cl.table.runEdits)

@@ -82,6 +82,7 @@
 //	   |         replica            crash, freeze, redeploy or clock step, at least once an hour
 //	   |         faultyLink         disconnects some replicas between claim and commit
 //	   |         nodeFaultInjector  stops or restarts a minority of the nodes
+//	   |         stallNodes         no node answers for up to 2 s
 //	   |         outages            no replica reaches any node
 //	   |         deployer           deploys, rollbacks, reloads (not in TestTicks)
 //	   |         operator           pauses, runs and cancels jobs (TestOperator only)

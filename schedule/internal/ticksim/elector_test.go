@@ -230,25 +230,6 @@ func (cl *electorCluster) injectFault(c *candidate, rng *rand.Rand) {
 	}
 }
 
-// stallNodes keeps stalling all nodes at once, so that leaders ask again and fire ticks late.
-func (cl *electorCluster) stallNodes() {
-	rng := cl.rand(uint64(replicaStream + electors))
-	for {
-		select {
-		case <-time.After(between(rng, 5*time.Second, 40*time.Second)):
-		case <-cl.over:
-			return
-		}
-		d := between(rng, 100*time.Millisecond, 2*time.Second)
-		cl.trace.Printf("nodes", "fault: stalled for %v", d)
-		for _, n := range cl.nodes {
-			n.Pause()
-			time.AfterFunc(d, n.Resume)
-		}
-		time.Sleep(d + time.Millisecond)
-	}
-}
-
 // runElectors simulates the electors of a scenario in the caller's synctest bubble.
 func (sc *scenario) runElectors(totals *electorCounts, trace *seeded.Trace) []string {
 	cl := &electorCluster{totals: totals, cluster: &cluster{scenario: sc, counts: &counts{},
@@ -260,7 +241,7 @@ func (sc *scenario) runElectors(totals *electorCounts, trace *seeded.Trace) []st
 		injectors.Go(func() { cl.runReplica(i) })
 	}
 	injectors.Go(newNodeFaultInjector(cl.cluster).run)
-	injectors.Go(cl.stallNodes)
+	injectors.Go(func() { cl.stallNodes(interval, 40) })
 	time.Sleep(electorDuration)
 	close(cl.over)
 	injectors.Wait()

@@ -52,6 +52,10 @@ func (cl *cluster) readHistory(j jobConfig) schedule.History {
 	defer client.Close()
 	readAt := time.Now()
 	read, err := schedule.ReadHistory(context.Background(), client, j.name)
+	if err != nil && readAt.UnixNano() < cl.stallEnd.Load() {
+		time.Sleep(time.Second)
+		return cl.readHistory(j)
+	}
 	cl.checker.checkHistory(j, readAt, read, err)
 	return read
 }
