@@ -44,7 +44,8 @@ func awaitBilling(ctx context.Context, s *cluster) error {
 	resumed := false // the user may have paused the job
 	poll(ctx, billingWait, func() bool {
 		resumed = resumed || schedule.Resume(ctx, client, billingJob) == nil
-		return slices.ContainsFunc(s.accounts.all(), func(at time.Time) bool { return !at.Before(last) })
+		return slices.ContainsFunc(s.accounts.all(),
+			func(at time.Time) bool { return !at.Before(last) })
 	})
 	return ctx.Err()
 }

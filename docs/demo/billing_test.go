@@ -33,7 +33,8 @@ func TestEachBillingTickNeedsOneChargeInOrder(t *testing.T) {
 		}
 		v.checkBilling(charges, charges[len(charges)-1], start.Add(2*billingPeriod))
 		if v.billing != tc.want || v.ok() != tc.ok {
-			t.Errorf("%d: got %+v, %q; want %+v, ok: %t", tc.ticks, v.billing, v.violations, tc.want, tc.ok)
+			t.Errorf("%d: got %+v, %q; want %+v, ok: %t",
+				tc.ticks, v.billing, v.violations, tc.want, tc.ok)
 		}
 	}
 }

@@ -38,7 +38,8 @@ func startOnce(ctx context.Context, s store, j job) (func() error, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = db.ExecContext(ctx, checkpoints.Schema()+"; CREATE TABLE IF NOT EXISTS runs (tick bigint)")
+	_, err = db.ExecContext(ctx,
+		checkpoints.Schema()+"; CREATE TABLE IF NOT EXISTS runs (tick bigint)")
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +67,7 @@ func startScheduler(
 		return nil, err
 	}
 	// An interval of 1s would be due at whole seconds only, so list the times instead.
-	times := make([]time.Time, 300)
+	times := make([]time.Time, 600)
 	for i := range times {
 		times[i] = j.first.Add(time.Duration(i) * time.Second)
 	}

@@ -67,13 +67,13 @@ func testEndedTransaction(f *fixture) {
 		end     func(*sql.Tx) error
 		commits int
 	}{
-		"Commit":             {(*sql.Tx).Commit, 1},
-		"Commit and failure": {func(tx *sql.Tx) error { return errors.Join(tx.Commit(), tx.Commit()) }, 1},
-		"Rollback":           {(*sql.Tx).Rollback, 0},
-		"COMMIT":             {statements("COMMIT"), 1},
-		"COMMIT and BEGIN":   {statements("COMMIT", "BEGIN"), 1},
-		"ROLLBACK":           {statements("ROLLBACK"), 0},
-		"ROLLBACK and BEGIN": {statements("ROLLBACK", "BEGIN"), 0},
+		"Commit":          {(*sql.Tx).Commit, 1},
+		"Commit and fail": {func(tx *sql.Tx) error { return errors.Join(tx.Commit(), tx.Commit()) }, 1},
+		"Rollback":        {(*sql.Tx).Rollback, 0},
+		"COMMIT":          {statements("COMMIT"), 1},
+		"COMMIT, BEGIN":   {statements("COMMIT", "BEGIN"), 1},
+		"ROLLBACK":        {statements("ROLLBACK"), 0},
+		"ROLLBACK, BEGIN": {statements("ROLLBACK", "BEGIN"), 0},
 	} {
 		f.Run(name, func(t *testing.T) {
 			f := newFixture(t, f.server)

@@ -196,7 +196,7 @@ func (s *scene) judgeCommits() {
 	twice := s.count("(SELECT FROM inbox GROUP BY job, tick HAVING count(*) > 1) AS repeated")
 	wrong := s.count(`(SELECT *, lag(until) OVER (ORDER BY id) AS previous FROM usage) AS periods
 		WHERE since <> previous OR until <> previous + '1 s'`)
-	fmt.Printf("reports: %d messages, %d twice; %d periods of usage from %d runs, %d out of sequence\n",
+	fmt.Printf("reports: %d messages, %d twice; %d periods from %d runs, %d out of sequence\n",
 		s.count("inbox"), twice, s.count("usage"), len(s.lines(recording)), wrong)
 	if twice+wrong > 0 {
 		s.Errorf("got %d messages twice and %d periods out of sequence, want none", twice, wrong)

@@ -54,7 +54,8 @@ func New(db *sql.DB, c Config) (*Store, error) {
 			" most 63 ASCII letters, digits and underscores, and not starting with a digit", c.Table))
 	}
 	if c.Isolation < sql.LevelDefault || c.Isolation > sql.LevelLinearizable {
-		errs = append(errs, fmt.Errorf("Config.Isolation is %d: use a level of package sql", c.Isolation))
+		errs = append(errs,
+			fmt.Errorf("Config.Isolation is %d: use a level of package sql", c.Isolation))
 	}
 	if errs != nil {
 		return nil, fmt.Errorf("sqlcheckpoint: New: %w: %w", redlock.ErrInvalid, errors.Join(errs...))

@@ -29,7 +29,7 @@ const timeout = time.Minute
 type Server struct {
 	bin, dir, password string
 	port               *loopback.Port
-	stop               func(os.Signal) // ends the process and waits for it; nil before the first Start
+	stop               func(os.Signal) // ends the process and waits for it; nil before Start
 }
 
 // findPrograms returns the directory of initdb. Debian does not put it on PATH.

@@ -116,9 +116,9 @@ type row struct {
 	Tally
 }
 
-// Measure runs the comparison, in about 2 min. It builds benchreplica, so the working directory must
-// be the repository or within the integration module. A service that fails gets an error in its
-// row, and does not stop the others. No process or file is left when Measure returns.
+// Measure runs the comparison, in about 2 min. It builds benchreplica, so the working directory
+// must be the repository or within the integration module. A service that fails gets an error in
+// its row, and does not stop the others. No process or file is left when Measure returns.
 func Measure(ctx context.Context, progress func(string, ...any)) (r Result, err error) {
 	dir, err := os.MkdirTemp("", "benchreplica-")
 	if err != nil {
@@ -135,7 +135,10 @@ func Measure(ctx context.Context, progress func(string, ...any)) (r Result, err 
 			err = errors.Join(err, s.close())
 		}
 	}()
-	each(services, func(s *service) error { return s.start(ctx) })
+	for _, s := range services { // one at a time, because creating a database takes much CPU time
+		s.err = s.startServers(ctx)
+	}
+	each(services, func(s *service) error { return s.addReplicas(ctx) })
 	if ctx.Err() != nil {
 		return r, ctx.Err()
 	}

@@ -48,7 +48,7 @@ func (r *replica) kill() {
 	<-r.exited
 }
 
-func (s *service) start(ctx context.Context) (err error) {
+func (s *service) startServers(ctx context.Context) (err error) {
 	library := s.scheduler.library
 	if library == river || library == once {
 		s.database, err = postgres.New(ctx)
@@ -60,10 +60,7 @@ func (s *service) start(ctx context.Context) (err error) {
 	if err == nil && (library == quorumlock || library == once) {
 		err = peers.Admit(ctx, s.nodes.Addrs())
 	}
-	if err != nil {
-		return err
-	}
-	return s.addReplicas(ctx)
+	return err
 }
 
 // addReplicas starts a full set of replicas, one after another.
