@@ -32,6 +32,7 @@ type checker struct {
 	registrations  []*registration
 	samples        map[string][]sample // by job
 	droppedCommits map[string][]fault  // by job
+	refusals       []refusal
 
 	runs          map[string][]*attempt       // by job, in the order of their starts
 	maxToken      map[string]uint64           // by job: the largest token of a run
@@ -195,6 +196,12 @@ func (c *checker) onCommit(i int, e fakenode.Executed) {
 // A lockRequest identifies a process that asks for the run lock of a job.
 type lockRequest struct{ job, process string }
 
+// A refusal is a request for a run lock that another process, or another run, held.
+type refusal struct {
+	job, holder string
+	at          time.Time
+}
+
 // onAcquire records which holder blocked a request for a run lock. One script call can acquire
 // several locks; their keys and owner tokens are among the arguments.
 func (c *checker) onAcquire(e fakenode.Executed) {
@@ -208,6 +215,7 @@ func (c *checker) onAcquire(e fakenode.Executed) {
 		by := e.Args[slices.IndexFunc(e.Args, isToken)]
 		c.mu.Lock()
 		c.blockedBy[lockRequest{job, vote.Identity(by)}] = holder
+		c.refusals = append(c.refusals, refusal{job, vote.Identity(holder), time.Now()})
 		c.mu.Unlock()
 	}
 }

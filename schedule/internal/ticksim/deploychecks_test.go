@@ -95,7 +95,8 @@ func (c tickCheck) exceedsCatchUp(r *attempt) bool {
 	for _, at := range r.job.due(c.at, decided.Add(-min(r.job.graceOrDefault(), r.job.every))) {
 		claimed := slices.Collect(maps.Values(c.logOf(tickID{c.id.job, at.UnixMilli()}).commitTimes))
 		// The tick may be from an earlier schedule than that of the replica which ran it.
-		if c.wasCurrent(r.job.every, at) && !slices.ContainsFunc(claimed, r.began.After) {
+		if c.wasCurrent(r.job.every, at) && !slices.ContainsFunc(claimed, r.began.After) &&
+			!c.waitsForRun(r.job, at) {
 			later++
 		}
 	}

@@ -15,13 +15,11 @@ func newExcuse(what, cites string) *excuse {
 	return e
 }
 
-// Why a tick did not run.
+// Why a tick did not run, or started late.
 var (
 	winnerFailed = newExcuse("not run: the winner failed after its commit",
 		"The replica that won the tick crashed or stalled after its commit.")
 	nodesUnreachable = newExcuse("not run: no replica reached the nodes",
-		"Nodes that may have a record of the tick did not answer within Grace.")
-	nodesFailing = newExcuse("not run: undecided while nodes were failing",
 		"Nodes that may have a record of the tick did not answer within Grace.")
 	partialCommit = newExcuse("not run: a partial commit, and nodes failing",
 		"Nodes that may have a record of the tick did not answer within Grace.")
@@ -39,6 +37,8 @@ var (
 		"A crashed run counts until its lock expires.")
 	metRequestLock = newExcuse("skipped: run lock of a request whose run had not started",
 		"A crashed run counts until its lock expires.")
+	waitedForStrayLock = newExcuse("late: it waited for the run lock of a faulty replica",
+		"a replica that fails before its commit can delay the tick until its run lock expires")
 	replacedWhileWaiting = newExcuse("skipped: it waited for a run until the next tick was due",
 		"Under `OverlapWait`, the next tick became due first")
 )

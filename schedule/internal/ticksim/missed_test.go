@@ -74,8 +74,6 @@ func (c *checker) explainMissed(id tickID) (why *excuse, violation string) {
 		return restartWhileWaiting, ""
 	case partial && failing, c.waiting && c.hasPartialCommitAmongFailingNodes(h):
 		return partialCommit, ""
-	case failing && len(h.reasons) > 0:
-		return nodesFailing, ""
 	}
 	return nil, "unknown cause"
 }

@@ -3,6 +3,7 @@ package ticksim
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -88,6 +89,7 @@ func TestADoubledShareFails(t *testing.T) {
 	}
 }
 
+// With -v, it also lists the excuses that no recorded run has used.
 func TestEachExcuseCitesTheGuarantees(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../../docs/guarantees.md")
@@ -95,7 +97,15 @@ func TestEachExcuseCitesTheGuarantees(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := strings.Join(strings.Fields(string(page)), " ")
+	used := make(map[string]int)
+	files, _ := filepath.Glob("testdata/Test*.json")
+	for _, file := range files {
+		maps.Copy(used, readShares(t, file).Excused)
+	}
 	for _, e := range allExcuses {
+		if used[e.what] == 0 {
+			t.Logf("unused: %s", e.what)
+		}
 		if n := strings.Count(text, e.cites); n != 1 {
 			t.Errorf("%q cites %q, which docs/guarantees.md says %d times, want once", e.what, e.cites, n)
 		}

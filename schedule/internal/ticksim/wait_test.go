@@ -123,3 +123,18 @@ func (c tickCheck) awaitsAttempt(then time.Time) bool {
 	}
 	return false
 }
+
+// metLockOfFaultyReplica reports whether, between the tick and a time, a node refused the run lock
+// because of a process that could not release it.
+func (c tickCheck) metLockOfFaultyReplica(by time.Time) bool {
+	return slices.ContainsFunc(c.refusals, func(r refusal) bool {
+		return r.job == c.id.job && !r.at.Before(c.at) && r.at.Before(by) &&
+			c.processes[r.holder].faultDuring(r.at.Add(-redlock.DefaultTTL), r.at) != ""
+	})
+}
+
+// waitsForRun reports whether a tick of the job was due during a run, under OverlapWait.
+func (c *checker) waitsForRun(j jobConfig, at time.Time) bool {
+	return j.overlap == schedule.OverlapWait && slices.ContainsFunc(c.runs[j.name],
+		func(r *attempt) bool { return r.began.Before(at) && r.ended.After(at) })
+}
