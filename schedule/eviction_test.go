@@ -109,7 +109,7 @@ func TestEvictedTickFromBeforeTheUpgradeIsNotRepeated(t *testing.T) {
 // Under the allkeys policies the marks can vanish too, here between a late claim and its read.
 func TestEvictionOfTheMarksDuringAClaimRepeatsNoTick(t *testing.T) {
 	withRequests(t, func(f *requestFixture) {
-		f.replicas(succeeds, recoverAll...)
+		f.replicas(succeeds, WithCatchUp(1, time.Hour), WithOverlap(OverlapAllow)) // needs no run lock
 		f.sleepUntilTick(100 * time.Millisecond)
 		f.evict()
 		f.sleepUntilTick(30*second - time.Millisecond)
