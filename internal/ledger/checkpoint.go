@@ -32,11 +32,27 @@ func (r Snapshot) Runs() Runs {
 	history := r.History()
 	runs := Runs{since: history.Since}
 	for _, t := range slices.Backward(history.Ticks) {
+		if t.Status == StatusFailed {
+			t = r.newestAttempt(t)
+		}
 		if owner := r.ownerOf(t); owner != "" {
 			runs.All = append(runs.All, Run{t, owner, HasCheckpoint(owner)})
 		}
 	}
 	return runs
+}
+
+// newestAttempt returns the attempt that follows a failure, or else the failure. The history shows
+// the failure as long as one node has missed the commit of that attempt.
+func (r Snapshot) newestAttempt(t TickStatus) TickStatus {
+	for _, ticks := range r.ticks {
+		if a := ticks[t.At.UnixMilli()].LastAttempt(); a.Fencing > t.Token && HasCheckpoint(a.Owner) {
+			t = TickStatus{At: t.At, Status: StatusOpen, Attempt: a.Attempt, Token: a.Fencing,
+				Began: time.UnixMicro(int64(a.Fencing)).UTC()} // a token encodes the time of its claim
+			t.setOwner(a.Owner)
+		}
+	}
+	return t
 }
 
 // ownerOf returns the owner token of the claim that a status describes, or "".

@@ -85,7 +85,7 @@ func (l *loop) act(ctx context.Context, f facts, d decision) time.Time {
 	case setNext, adopt:
 		return l.moveTo(ctx, f.checkpoint, d)
 	case awaitClock:
-		l.noteProblem(d.at, causeNodes, "the nodes' clocks are more than a minute ahead of this replica's")
+		l.noteProblem(d.at, causeNodes, "the nodes' clocks are over a minute ahead of this replica's")
 	case backOff:
 		return earlier(l.attempts.retryAt, l.nextPoll())
 	}
