@@ -17,12 +17,12 @@
 --   - if the job has a pause or cancel record: 'control' and the values of both (see control.lua);
 --   - if the job has a drop record: 'drop', its value and '';
 --   - if a conflict of schedules is in force: 'conflict', that field (see conflict.lua) and '';
---   - if the hash has the field zones: 'zones', that field (see note.lua) and '';
---   - if ticks wait for a catch-up run: 'waiting', that field (see note.lua) and '';
+--   - if the hash has the field zones: 'zones', that field (see plan.lua) and '';
+--   - if ticks wait for a catch-up run: 'waiting', that field (see waiting.lua) and '';
 --   - if the job has former schedules, or the node has restarted with data: 'past', the field former
 --     (see former.lua), and how far back the node's data of the job goes, us;
 --   - for each stored tick: its scheduled time in ms, its tick record and its run result. If the
---     tick has the field r<time> (see note.lua), 'retry', that field and '' follow.
+--     tick has the field r<time> (see retry.lua), 'retry', that field and '' follow.
 --
 -- One call can read many jobs. Keys 1, 2 and 4 of each further job follow the keys. Argument 4 is
 -- then a budget, and the names of the further jobs follow it. In the reply, 'next', '' and ''

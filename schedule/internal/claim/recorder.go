@@ -54,10 +54,10 @@ func (r *Recorder) Description() string { return r.stored.Description }
 func (r *Recorder) History() int { return r.stored.Keep }
 
 // Announce sends the job's schedule to the nodes. It does not block. It sets the job and the
-// schedule in w, whose Tick must be 0.
-func (r *Recorder) Announce(w quorum.ResultWrite) (sent <-chan struct{}) {
+// schedule in w.
+func (r *Recorder) Announce(w quorum.Announcement) (sent <-chan struct{}) {
 	w.Job, w.Schedule, w.Unlisted = r.job, r.stored, !r.results
-	return r.engine.WriteResult(w)
+	return r.engine.Jobs().Announce(w)
 }
 
 // CopyResults sends run results that some nodes lack to all nodes, while a node is joining.
@@ -68,7 +68,7 @@ func (r *Recorder) CopyResults(read ledger.Snapshot) {
 		return
 	}
 	for at, result := range read.LackingResults() {
-		r.engine.WriteResult(
-			quorum.ResultWrite{Job: r.job, Schedule: r.stored, Tick: at, Result: result})
+		r.engine.Jobs().WriteResult(
+			quorum.JobResult{Job: r.job, Schedule: r.stored, Tick: at, Result: result})
 	}
 }

@@ -85,14 +85,14 @@ func announceAll(ctx context.Context, jobs []*Job, refresh bool) {
 }
 
 // Announce sends the job's schedule to the nodes. It does not block. With refresh, a node writes
-// only if its stored schedule differs. sent is that of Engine.WriteResult, or nil if nothing
+// only if its stored schedule differs. sent is that of JobStore.Announce, or nil if nothing
 // is sent: the job is removed, or its watchers refresh it.
 func (j *Job) Announce(refresh bool) (sent <-chan struct{}) {
 	stopped := j.Row != nil && j.Row.Stopped.Load() && !refresh && j.current.Load() == j
 	if j.Host.Removed() && !stopped || j.isFinishedRow() || refresh && !j.rank.Watches() {
 		return nil
 	}
-	w := quorum.ResultWrite{Refresh: refresh, OnConflict: j.announced.noteConflict, OnWatch: j.Watch,
+	w := quorum.Announcement{Refresh: refresh, OnConflict: j.announced.noteConflict, OnWatch: j.Watch,
 		Announcer: script.Announcer{Replica: j.access.Identity, Age: j.announced.age()}}
 	if j.Row != nil {
 		w.Announcer.CountsAfter, w.Announcer.Stopped = j.Row.Since.UnixMilli()-1, stopped

@@ -39,7 +39,7 @@ func (j *Job) YieldsToRequest(ctx context.Context) bool {
 	if j.policy.catchUp.Last == 0 || j.policy.allowOverlap || j.policy.waitForRun || !j.isWatched() {
 		return false
 	}
-	r, _ := j.access.Engine.ReadJob(ctx, j.name)
+	r, _ := j.access.Engine.Jobs().ReadJob(ctx, j.name)
 	return runsRequest(r)
 }
 
@@ -106,7 +106,7 @@ func (j *Job) storeWaiting(r ledger.Snapshot, b backlog) {
 		j.local.addUnresolved(at) // after a loss of data, later ticks would suggest that it has run
 	}
 	if (added || len(waiting)+len(forRun) == 0 && r.ListsWaiting()) && j.confirmed() {
-		j.access.Engine.WriteWaiting(j.name, waiting, forRun...)
+		j.access.Engine.Jobs().WriteWaiting(j.name, waiting, forRun...)
 	}
 }
 

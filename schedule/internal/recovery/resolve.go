@@ -26,7 +26,7 @@ func (j *Job) resolveOne(ctx context.Context, b backlog, ticks []pastTick, now t
 		return b
 	}
 	defer late.Release()
-	r, err := j.access.Engine.ReadJob(ctx, j.name)
+	r, err := j.access.Engine.Jobs().ReadJob(ctx, j.name)
 	if err != nil || !j.confirmed() { // the claim may have taken long
 		return b
 	}

@@ -35,13 +35,13 @@ func NewRefresh(now time.Time, stamp int64) script.Control {
 // present time, and isNew is true. It blocks until a majority has answered, or until ctx ends.
 func FirstUse(ctx context.Context, access bridge.Access) (_ time.Time, isNew bool) {
 	for {
-		nodes, errs, err := access.Engine.ReadControls(ctx, script.SourceKey)
+		nodes, errs, err := access.Engine.Jobs().ReadControls(ctx, script.SourceKey)
 		if access.ReadError("", "", errs, err) == nil {
 			record, found := nodes.Newest()[script.SourceKey]
 			if !found { // if the write fails, the next replica only reaches back less far
 				record = script.Control{ControlKey: script.SourceKey, Version: nodes.Now().UnixMicro(),
 					By: access.Identity}
-				access.Engine.RepairControls(ctx, []script.Control{record}) // even if pauses fill the hash
+				access.Engine.Jobs().RepairControls(ctx, []script.Control{record}) // even if pauses fill the hash
 			}
 			return time.UnixMicro(record.Version), !found
 		}
@@ -72,7 +72,7 @@ func (u *Unlister) Run(
 		names, _ := u.deleted.take()
 		claim.Sleep(ctx, unlistDelay)
 		if len(missed) > 0 {
-			if _, errs, err := access.Engine.PollControls(ctx); err == nil && !anyDown(errs) {
+			if _, errs, err := access.Engine.Jobs().PollControls(ctx); err == nil && !anyDown(errs) {
 				names, missed = append(names, missed...), nil
 			}
 		}
@@ -98,7 +98,7 @@ func (u *Unlister) write(
 	if len(records) == 0 {
 		return missed
 	}
-	switch errs, err := access.Engine.WriteControls(ctx, records...); {
+	switch errs, err := access.Engine.Jobs().WriteControls(ctx, records...); {
 	case access.ReadError("", "", errs, err) != nil:
 		for _, r := range records {
 			u.Add(r.Job)
@@ -112,7 +112,7 @@ func (u *Unlister) write(
 				lasting = append(lasting, r)
 			}
 		}
-		access.Engine.RepairControls(ctx, lasting)
+		access.Engine.Jobs().RepairControls(ctx, lasting)
 	}
 	return missed
 }
