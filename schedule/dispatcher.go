@@ -187,7 +187,7 @@ func (d *dispatcher) reportSkipped(j *job, at time.Time, manual bool, err error)
 	if errors.Is(err, claim.ErrTurnCanceled) {
 		return
 	}
-	tick := Tick{Job: j.name, At: at.UTC(), Attempt: 1, Manual: manual}
+	tick := Tick{Job: j.name, At: at.UTC(), Attempt: 1, Manual: manual}.in(j.spec.Local(at))
 	if !manual {
 		j.recovery.Claimed(tick.At, err)
 	}

@@ -45,7 +45,7 @@ func DropCatchUp(ctx context.Context, c *redlock.Client, job string) (dropped []
 // started in the meantime.
 func (a *action) awaitDrop(ctx context.Context, waiting []time.Time) (ticks []Tick, err error) {
 	for _, at := range waiting {
-		ticks = append(ticks, Tick{Job: a.job, At: at})
+		ticks = append(ticks, Tick{Job: a.job, At: at}.in(localOf(a.history)))
 	}
 	giveUp := time.Now().Add(withinDeadline(ctx, requestTTL))
 	for wait := minAnswerDelay; ; wait = min(2*wait, maxAnswerDelay) {

@@ -103,14 +103,12 @@ var (
 )
 
 var (
-	errShutDown error = shutDownError{}
-	// gocron can fire before WithStartAt: if that time had already passed by its clock when the
-	// job was added, and for some times of day that daylight saving time skips.
-	errBeforeStartAt = errors.New("schedule: the scheduled time is before WithStartAt or Since")
-	errNoGrant       = errors.New("schedule: not run: gocron called the task without a claim")
-	errNotStarted    = errors.New("schedule: gocron did not start the run")
-	errGoexit        = errors.New("schedule: run called runtime.Goexit")
-	errStillRunning  = errors.New("schedule: run was still in progress at the end of Shutdown")
+	errShutDown     error = shutDownError{}
+	errBeforeSince        = errors.New("schedule: the scheduled time is before Since")
+	errNoGrant            = errors.New("schedule: not run: gocron called the task without a claim")
+	errNotStarted         = errors.New("schedule: gocron did not start the run")
+	errGoexit             = errors.New("schedule: run called runtime.Goexit")
+	errStillRunning       = errors.New("schedule: run was still in progress at the end of Shutdown")
 )
 
 // A shutDownError matches redlock.ErrClosed. It has its own text because the client is still open.

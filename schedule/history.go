@@ -9,6 +9,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // A JobRecord describes a job as the nodes store it.
@@ -158,14 +159,16 @@ func readTicks(
 	read, errs, err := access.Engine.ReadTicks(ctx, job, newest, at...)
 	h.Since, h.Pause = read.Since, pauseRecordOf(read)
 	for _, t := range read.Ticks {
-		h.Ticks = append(h.Ticks, tickRecordOf(job, t))
+		h.Ticks = append(h.Ticks, tickRecordOf(job, t, localOf(read)))
 	}
 	return h, withPackagePrefix(access.ReadError(op, job, errs, err))
 }
 
-func tickRecordOf(job string, f ledger.TickStatus) TickRecord {
+func localOf(h ledger.JobHistory) spec.Local { return spec.StoredLocal(h.Schedule, h.Zones) }
+
+func tickRecordOf(job string, f ledger.TickStatus, local spec.Local) TickRecord {
 	tick := Tick{Job: job, At: f.At, Attempt: f.Attempt, Token: f.Token, Manual: f.Manual,
-		Rerun: f.Rerun}
+		Rerun: f.Rerun}.in(local)
 	return TickRecord{Tick: tick, Fate: Fate(f.Status), Replica: f.Replica, Began: f.Began,
 		Took: f.Took, Err: f.Err, Nodes: f.Nodes, FailedCalls: f.FailedCalls,
 		NextRetry: f.NextRetry, Waiting: f.Waiting, DroppedBy: f.DroppedBy, WaitsForRun: f.WaitsForRun}
@@ -189,7 +192,7 @@ func ReadJobs(ctx context.Context, c *redlock.Client) ([]JobRecord, error) {
 		job := JobRecord{Name: j.Name, Schedule: j.Schedule, Seen: j.Seen,
 			Pause: pauseRecordOf(j.JobHistory)}
 		if len(j.Ticks) > 0 {
-			job.Last = tickRecordOf(j.Name, j.Ticks[0])
+			job.Last = tickRecordOf(j.Name, j.Ticks[0], localOf(j.JobHistory))
 		}
 		jobs = append(jobs, job)
 	}

@@ -34,8 +34,7 @@ func register(s gocron.Scheduler, d *dispatcher, j *job, sp spec.Spec, tags []st
 		tickets: make(chan *ticket, 1)}
 	h.expectTick(d.clock.Now()) // its peers are not known yet
 	definition, options := sp.GocronJob()
-	options = append(options, gocron.WithName(j.name),
-		gocron.WithDistributedJobLocker(h), gocron.WithDisabledDistributedJobLocker(false))
+	options = append(options, gocron.WithName(j.name), gocron.WithDistributedJobLocker(h))
 	if len(tags) > 0 { // otherwise keep the tags that WithGocron sets for all jobs
 		options = append(options, gocron.WithTags(tags...))
 	}
@@ -70,8 +69,8 @@ func (h *hooks) Lock(ctx context.Context, _ string) (gocron.Lock, error) {
 	if j.claimer.Rank.HasPeers() {
 		defer h.expectTick(t.At)
 	}
-	if t.At.Before(j.spec.Bounds.StartAt) || t.At.Before(j.since()) {
-		return nil, errBeforeStartAt
+	if t.At.Before(j.since()) {
+		return nil, errBeforeSince
 	}
 	done, started := h.backup.cover(h.dispatcher, j, t)
 	defer done()

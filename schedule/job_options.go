@@ -270,13 +270,15 @@ func WithTags(tags ...string) JobOption {
 // priority. The zone does not move an interval or a one-time job. Add rejects nil, and time.Local,
 // which may differ between replicas; time.LoadLocation returns it for the name "Local".
 func WithZone(zone *time.Location) JobOption {
+	const unknownZone = "the time zone is unknown: write a name such as Europe/Berlin"
 	return jobOption(func(o *jobOptions) {
 		switch o.zone = zone; zone {
 		case nil:
-			o.errs = append(o.errs, invalid("WithZone: nil; check the error of time.LoadLocation"))
+			o.errs = append(o.errs, &spec.Error{Reason: unknownZone,
+				Hint: "WithZone: nil; check the error of time.LoadLocation"})
 		case time.Local:
-			o.errs = append(o.errs, invalid("WithZone(time.Local): may differ between replicas;"+
-				" name the zone, such as Europe/Berlin"))
+			o.errs = append(o.errs, &spec.Error{Reason: unknownZone,
+				Hint: "WithZone(time.Local): may differ between replicas"})
 		}
 	})
 }

@@ -179,7 +179,8 @@ func (r *lockerRecovery) newTrackedJob(j boundJob, times gocronx.RunTimes) *trac
 	case sp.Stride() > 1:
 		sp.Bounds.StartAt = first
 	}
-	host := &lockerHost{missedReporter{observer: r.observer, log: r.tickLog, calls: &r.missedCalls}}
+	host := &lockerHost{missedReporter{spec: &sp, observer: r.observer, log: r.tickLog,
+		calls: &r.missedCalls}}
 	return &trackedJob{listed: listed, Job: r.scanner.Adopt(&recovery.Job{Host: host,
 		Claimer: j.claimer, Ticks: ticks, Spec: sp, Unaligned: j.interval > 0})}
 }

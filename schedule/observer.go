@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 )
 
@@ -65,6 +66,7 @@ func (o *Observer) skipped(e TickEvent) {
 
 // A missedReporter reports the missed and lost ticks of one job to Observer.Missed, or logs them.
 type missedReporter struct {
+	spec     *spec.Spec
 	observer *Observer
 	log      *ticklog.Log
 	calls    *inflight     // calls of Observer.Missed, shared by all jobs
@@ -92,6 +94,6 @@ func (m *missedReporter) Report(r *recovery.Report) {
 			<-previous
 		}
 		tick := Tick{Job: r.Job, At: r.Last, Attempt: r.Attempt, Manual: r.Manual, Rerun: r.Rerun}
-		m.observer.Missed(TickEvent{Tick: tick, Earlier: r.Count - 1, Err: r})
+		m.observer.Missed(TickEvent{Tick: tick.in(m.spec.Local(r.Last)), Earlier: r.Count - 1, Err: r})
 	}()
 }

@@ -77,7 +77,7 @@ func (ps *parser) parse(r Job, isRow bool) (parsedJob, error) {
 // parseRow is like parse, but accepts a schedule that has ended, however long ago.
 func (ps *parser) parseRow(r Job) (parsedJob, error) {
 	if text, _, _ := gocronx.CrontabOf(r.When); len(text) > maxRowCrontab {
-		return parsedJob{}, invalid("the crontab has %d bytes; the limit is %d", len(text),
+		return parsedJob{}, spec.Errorf("the crontab has %d bytes; the limit is %d", len(text),
 			maxRowCrontab)
 	}
 	p, err := ps.parse(r, true)

@@ -2,32 +2,79 @@ package schedule
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
-// maxPreview is how many ticks Preview lists at most.
+// maxPreview is how many ticks Check and Preview list at most.
 const maxPreview = 1000
 
-// Preview checks a job as if it were a row of a [Source], for example before a form stores it. It
-// returns the description of the schedule and the next n ticks, in UTC. There are fewer if the
-// schedule ends, and none if it has ended. n must be from 0 to 1000, and j.Run may be nil. Pass the
-// final name, because WithSpread depends on it.
+// A CheckResult says how a valid job is understood. Its texts are plain English for the author of
+// the schedule, such as a customer. They may quote the input, so escape them in HTML.
+type CheckResult struct {
+	Description string      // such as "every day at 09:00, Europe/Berlin"
+	Next        []time.Time // when the next ticks start, in the job's time zone
+	Warnings    []string    // about likely mistakes, such as "* 9 * * *"; they change no times
+}
+
+// An InputError is a mistake that the author of a schedule can correct: in a crontab, a time zone,
+// an interval or a date. It matches redlock.ErrInvalid. Its Error text is for developers.
+type InputError struct {
+	// Reason says what is wrong and what to write instead, like the texts of a CheckResult.
+	Reason string
+
+	err error
+}
+
+func (e *InputError) Error() string {
+	if e.err == nil {
+		return e.Reason
+	}
+	return e.err.Error()
+}
+
+func (e *InputError) Unwrap() error { return e.err }
+
+// Check checks a job as if it were a row of a [Source], for example before a form stores it. The
+// result has the next n ticks. There are fewer if the schedule ends, and none if it has ended. n
+// must be from 0 to 1000, and j.Run may be nil. Pass the final name, because WithSpread depends on
+// it.
 //
 // A crontab's own CRON_TZ takes priority over [WithZone]. The description names the zone that
 // applies, unless that is UTC, and the ticks follow it.
 //
-// Preview does not contact the nodes and changes nothing. Its error matches redlock.ErrInvalid. The
-// text is meant for developers: it starts with the job's name, and may name Go functions.
+// Check does not contact the nodes and changes nothing. Its error matches redlock.ErrInvalid. If
+// the schedule is at fault, and not the program, the error wraps an [*InputError].
+func (s *Scheduler) Check(j Job, n int) (CheckResult, error) { return s.parser.check("Check", j, n) }
+
+// Preview is like [Scheduler.Check], but returns no warnings, and its times are in UTC.
 func (s *Scheduler) Preview(j Job, n int) (description string, next []time.Time, err error) {
+	result, err := s.parser.check("Preview", j, n)
+	for _, at := range result.Next {
+		next = append(next, at.UTC())
+	}
+	return result.Description, next, err
+}
+
+func (ps *parser) check(op string, j Job, n int) (CheckResult, error) {
 	j.Run = func(context.Context, Tick) error { return nil }
-	p, err := s.parser.parseRow(j)
-	if err == nil && (n < 0 || n > maxPreview) {
+	p, err := ps.parseRow(j)
+	if mistake, ok := errors.AsType[*spec.Error](err); ok {
+		err = &InputError{Reason: mistake.Reason, err: err}
+	} else if err == nil && (n < 0 || n > maxPreview) {
 		err = invalid("n is %d: must be from 0 to %d", n, maxPreview)
 	}
 	if err != nil {
-		return "", nil, fmt.Errorf("schedule: Preview %s: %w", quotedName(j.Name), err)
+		return CheckResult{}, fmt.Errorf("schedule: %s %s: %w", op, quotedName(j.Name), err)
 	}
-	next = nextTicks(p.spec, sinceOf(j, p.spec), s.clock.Now(), n, time.UTC)
-	return p.spec.Description(), next, nil
+	result := CheckResult{Description: p.spec.Description(),
+		Next: nextTicks(p.spec, sinceOf(j, p.spec), ps.clock.Now(), n, p.spec.Zone())}
+	for _, warning := range p.spec.Warnings {
+		result.Warnings = append(result.Warnings, safetext.Text(warning))
+	}
+	return result, nil
 }

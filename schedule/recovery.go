@@ -15,7 +15,8 @@ type jobHost struct {
 }
 
 func newJobHost(d *dispatcher, j *job, retire func()) *jobHost {
-	missed := missedReporter{observer: d.observer, log: d.tickLog, calls: &d.life.missedCalls}
+	missed := missedReporter{spec: &j.spec, observer: d.observer, log: d.tickLog,
+		calls: &d.life.missedCalls}
 	return &jobHost{missed, d, j, retire}
 }
 

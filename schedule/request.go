@@ -131,6 +131,7 @@ func (a *action) request(ctx context.Context, req script.Control) (Tick, error) 
 	}
 	tick := Tick{Job: a.job, At: time.UnixMilli(req.At).UTC(), Attempt: req.Attempt,
 		Manual: req.Kind == script.ControlRun, Rerun: req.Kind == script.ControlRerun}
+	tick = tick.in(localOf(a.history))
 	began, ttl := time.Now(), withinDeadline(ctx, requestTTL)
 	first := min(ttl, firstRequestTTL)
 	req.Expires = a.now.Add(first).UnixMilli()

@@ -3,6 +3,8 @@ package schedule
 import (
 	"strconv"
 	"time"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // A Tick is one scheduled time of a job, or a manual run. Job and At identify it on every replica
@@ -21,6 +23,23 @@ type Tick struct {
 	// Previous is set only for the function of a job with WithExactlyOnce: the job is done through
 	// that time. The periods from Previous to At never overlap, and only skipped ticks leave a gap.
 	Previous time.Time
+
+	local spec.Local
+}
+
+// Local returns the scheduled time in the job's time zone, without the offset of WithSpread. Take a
+// run's date from it: At is in UTC, where Berlin's February 1 begins on January 31. For a manual
+// run, it returns At in that zone. For a Tick that a test has built, it returns At unchanged.
+//
+// A Tick from the nodes, as in a History, follows the zone and the spread that the job has now.
+func (t Tick) Local() time.Time { return t.local.Time(t.At) }
+
+// in returns the tick with the zone and the spread of its job.
+func (t Tick) in(local spec.Local) Tick {
+	if t.local = local; t.Manual {
+		t.local = local.WithoutSpread()
+	}
+	return t
 }
 
 // Key returns a text that is the same for all calls of a tick, such as "bill@1767225600000": the

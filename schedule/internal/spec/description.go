@@ -34,12 +34,14 @@ func (s Spec) Description() string {
 }
 
 // Zones returns the time zones in which an operator sees the job's times, as the nodes store them:
-// the scheduler's, which the status page uses, and that of the schedule.
+// the scheduler's, which the status page uses, and then that of the schedule.
 func (s Spec) Zones(scheduler *time.Location) string {
-	if cron, ok := s.baseCalendar().(cronCalendar); ok {
-		return ticktime.EncodeZones(scheduler, cron.zone)
+	zone := s.Zone()
+	text := ticktime.EncodeZones(scheduler, zone)
+	if zone == time.UTC && text != "" {
+		text += ";" // StoredLocal reads the last zone, and an empty one is UTC
 	}
-	return ticktime.EncodeZones(scheduler, s.Location)
+	return text
 }
 
 // Describe returns the description of a gocron schedule without bounds. The nodes store the

@@ -2,6 +2,7 @@ package spec
 
 import (
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -11,28 +12,38 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
-// maxZones limits the cache of zones. There are about 600, but a path has endless spellings.
+// maxZones limits a zoneCache. There are about 600 zones, but a path has endless spellings.
 const maxZones = 1024
 
-// zones caches the time zones that crontabs name. Each load reads a file, and takes kilobytes.
-var zones = struct {
-	sync.Mutex
-	byName map[string]*time.Location
-}{byName: make(map[string]*time.Location)}
+// A zoneCache shares time zones, because each load reads a file and takes kilobytes.
+type zoneCache struct {
+	mu    sync.Mutex
+	zones map[string]*time.Location
+}
 
-// namedZone is like time.LoadLocation, but its callers share the result.
-func namedZone(name string) (*time.Location, error) {
-	zones.Lock()
-	defer zones.Unlock()
-	if zone := zones.byName[name]; zone != nil {
+var namedZones, storedZones zoneCache
+
+func (c *zoneCache) get(
+	key string, load func(string) (*time.Location, error),
+) (*time.Location, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if zone, ok := c.zones[key]; ok {
 		return zone, nil
 	}
-	zone, err := time.LoadLocation(name)
-	if err == nil && len(zones.byName) < maxZones {
-		zones.byName[name] = zone
+	if c.zones == nil {
+		c.zones = make(map[string]*time.Location)
+	}
+	key = strings.Clone(key) // it may be a part of a long text
+	zone, err := load(key)
+	if err == nil && len(c.zones) < maxZones {
+		c.zones[key] = zone
 	}
 	return zone, err
 }
+
+// namedZone is like time.LoadLocation, but its callers share the result.
+func namedZone(name string) (*time.Location, error) { return namedZones.get(name, time.LoadLocation) }
 
 // location returns the zone in which the crontab is read: its own, or else the job's.
 func (tab crontab) location(ofJob *time.Location) (*time.Location, error) {
