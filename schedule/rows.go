@@ -71,6 +71,18 @@ func (h *rowHost) Digest(r Job) uint64 {
 	}{r.When, h.parser.jobOptions(r.Options), r.Since, r.Run != nil, h.jobs.isAdded(r.Name)})
 }
 
+func (h *rowHost) Since(r Job) time.Time {
+	if j := h.jobs.findRow(r.Name); j != nil {
+		return sinceOf(r, j.spec)
+	}
+	return time.Time{}
+}
+
+func (h *rowHost) HasTicks(name string) bool {
+	j := h.jobs.findRow(name)
+	return j != nil && !j.spec.HasEnded(h.clock.Now())
+}
+
 func (h *rowHost) Keep(r Job) {
 	if j := h.jobs.findRow(r.Name); j != nil { // a finished job has retired
 		j.row.update(r.Run)

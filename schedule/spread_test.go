@@ -63,7 +63,11 @@ func TestZoneAndSpreadSetTheTimes(t *testing.T) {
 			t.Errorf("%s: got %s; want %s", c.description, times, c.times)
 		}
 		other, _ := time.LoadLocation(c.zone)
-		if got, want := sp.Zones(london), ticktime.EncodeZones(london, other); got != want {
+		want := ticktime.EncodeZones(london, other)
+		if other == time.UTC {
+			want += ";"
+		}
+		if got := sp.Zones(london); got != want {
 			t.Errorf("%s: got the zones %q, want %q", c.description, got, want)
 		}
 	}

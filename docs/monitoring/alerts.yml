@@ -213,6 +213,34 @@ groups:
           summary: "No replica can read the source of jobs, so those jobs do not run"
           description: "The status page and the log show the error. Do not restart the replicas."
 
+      - alert: SourceContradictsItself
+        expr: max by (job) (quorumlock_source_contradicted_rows) > 0
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "Lookups by name contradict the loads of the source, so its jobs may not run"
+          description: "The status page names a row. Make the query with names return the same rows."
+
+      # A replica that starts with an empty source has never seen the rows, but Prometheus has.
+      - alert: RowsVanished
+        expr: |
+          max by (job) (quorumlock_source_vanished_rows) > 0
+          or max by (job) (quorumlock_source_rows) == 0
+            and min_over_time((max by (job) (quorumlock_source_rows))[1d:5m] offset 1h) >= 10
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "Most rows of the source have vanished, and their jobs have stopped"
+          description: "Unless they were deleted, check the query, its schema and its permissions."
+
+      - alert: SinceInTheFuture
+        expr: max by (job) (quorumlock_source_future_rows) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Rows of the source have no ticks, because their Since is in the future"
+          description: "The status page names rows. Check that the column has a time zone."
+
       # A replica whose source fails keeps its last count, so it is ignored.
       - alert: InvalidRows
         expr: max by (job) (quorumlock_source_invalid_rows and quorumlock_source_up == 1) > 0

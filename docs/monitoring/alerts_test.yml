@@ -434,6 +434,44 @@ tests:
               description: "The status page and the log show the error. Do not restart the replicas."
       - { eval_time: 13m, alertname: SourceFails, exp_alerts: [] }
 
+  - name: answers of the source that are probably wrong raise alerts while they last
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_source_contradicted_rows{job="shop",instance="a"}', values: '0 12x19 0x5' }
+      - { series: 'quorumlock_source_vanished_rows{job="shop",instance="a"}', values: '0 12x19 0x5' }
+      - { series: 'quorumlock_source_future_rows{job="shop",instance="a"}', values: '0 12x19 0x5' }
+      - { series: 'quorumlock_source_rows{job="deployed",instance="a"}', values: '200x70 0x10' }
+      - { series: 'quorumlock_source_rows{job="reminders",instance="a"}', values: '0x9 200x60 0x10' }
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="RowsVanished",alertstate="firing"})
+        eval_time: 75m
+        exp_samples: [{ labels: '{job="deployed"}', value: 1 }]
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: SourceContradictsItself
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop }
+            exp_annotations:
+              summary: "Lookups by name contradict the loads of the source, so its jobs may not run"
+              description: "The status page names a row. Make the query with names return the same rows."
+      - { eval_time: 22m, alertname: SourceContradictsItself, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: RowsVanished
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop }
+            exp_annotations:
+              summary: "Most rows of the source have vanished, and their jobs have stopped"
+              description: "Unless they were deleted, check the query, its schema and its permissions."
+      - { eval_time: 22m, alertname: RowsVanished, exp_alerts: [] }
+      - eval_time: 16m
+        alertname: SinceInTheFuture
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: shop }
+            exp_annotations:
+              summary: "Rows of the source have no ticks, because their Since is in the future"
+              description: "The status page names rows. Check that the column has a time zone."
+      - { eval_time: 22m, alertname: SinceInTheFuture, exp_alerts: [] }
+
   - name: invalid rows raise one alert until they are fixed, even if a replica keeps an old count
     interval: 1m
     input_series:

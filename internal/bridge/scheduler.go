@@ -81,6 +81,19 @@ type SourceStatus struct {
 
 	InvalidCount int
 	Invalid      []InvalidRow // the first MaxInvalidRows by name; must not be modified
+
+	SourceFindings
+}
+
+// SourceFindings lists the answers of a source that are well-formed but probably wrong.
+type SourceFindings struct {
+	Contradicted int    // rows that a lookup by name does not return as a load does
+	Example      string // the name of one of them
+
+	Vanished, RowsBefore int // 0 unless most rows have vanished at once
+	VanishedAt           time.Time
+
+	FutureSince map[string]time.Time // the rows whose Since is in the future
 }
 
 // An InvalidRow is a row of a source that does not run.

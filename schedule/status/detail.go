@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"html/template"
 	"slices"
@@ -53,7 +54,7 @@ type tickRow struct {
 func (v view) detail(j *job, config bridge.Job, may func(action string) bool) detail {
 	d := detail{Job: v.row(j), Problem: v.problem(j), Pause: v.pause(j), Buttons: v.buttons(j, may)}
 	if d.Source = v.invalidRow(j.Name); j.isRow {
-		d.Source = v.sourceFailure()
+		d.Source = cmp.Or(v.sourceFailure(), v.futureSince(j.Name))
 	}
 	d.layout = v.layout(d.Job.Name, d.Problem != nil || d.Source != nil)
 	if ticks := j.Ticks[:min(len(j.Ticks), maxSlots)]; len(ticks) > 0 {

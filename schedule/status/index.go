@@ -21,7 +21,8 @@ const maxNamed = 20
 type index struct {
 	layout
 	Problems, Pauses messageList
-	Source, Queue    *message // the source fails; ticks wait for a slot
+	Source, Queue    *message   // the source fails; ticks wait for a slot
+	Findings         []*message // about the answers of the source
 	Invalid          *invalidRows
 	Soonest          *row
 	Rows             []*row
@@ -68,6 +69,7 @@ type row struct {
 func (v view) index() index {
 	x := index{Day: v.day, Query: safetext.Text(v.query), Hours: v.hours(), Slots: minSlots}
 	x.Source, x.Queue, x.Invalid = v.sourceFailure(), v.slotQueue(), v.invalidRows()
+	x.Findings = v.sourceFindings()
 	var soonest *job
 	unhealthy := make(map[*job]bool)
 	local, paused := 0, 0
@@ -96,7 +98,7 @@ func (v view) index() index {
 	v.addRows(&x, unhealthy)
 	x.Others = v.describeOthers(len(v.jobs) - local)
 	x.layout = v.layout(v.headline(len(unhealthy), local, paused),
-		len(unhealthy) > 0 || x.Source != nil || x.Invalid != nil)
+		len(unhealthy) > 0 || x.Source != nil || x.Invalid != nil || x.Findings != nil)
 	return x
 }
 
@@ -192,6 +194,10 @@ func (v view) headline(problems, local, paused int) string {
 		return "No quorum: too few nodes vote"
 	case v.sourceFails():
 		return "The source of jobs fails"
+	case v.rows.Contradicted > 0:
+		return "The source's lookups contradict its loads"
+	case v.rows.Vanished > 0:
+		return "Most rows of the source have vanished"
 	case problems == 1:
 		return "1 of " + count(jobs, "job") + " needs attention"
 	case problems > 1:
@@ -200,6 +206,8 @@ func (v view) headline(problems, local, paused int) string {
 		return capitalize(v.inactive)
 	case v.rows.InvalidCount > 0:
 		return "The source has " + count(v.rows.InvalidCount, "invalid row")
+	case len(v.rows.FutureSince) > 0:
+		return "The source has " + count(len(v.rows.FutureSince), "row") + " whose Since is in the future"
 	case v.isLoading():
 		return "Loading the jobs from the source"
 	case v.stale && v.readAt.IsZero():

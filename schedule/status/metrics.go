@@ -125,6 +125,18 @@ var replicaGauges = []gauge[*snapshot]{
 		func(v *snapshot) (float64, bool) {
 			return float64(v.rows.InvalidCount), !v.rows.LoadedAt.IsZero()
 		}},
+	{"quorumlock_source_contradicted_rows", "Rows for which lookups by name contradict the loads.",
+		func(v *snapshot) (float64, bool) {
+			return float64(v.rows.Contradicted), !v.rows.LoadedAt.IsZero()
+		}},
+	{"quorumlock_source_vanished_rows", "Rows that are gone since most vanished at once.",
+		func(v *snapshot) (float64, bool) {
+			return float64(v.rows.Vanished), !v.rows.LoadedAt.IsZero()
+		}},
+	{"quorumlock_source_future_rows", "Rows whose Since is in the future.",
+		func(v *snapshot) (float64, bool) {
+			return float64(len(v.rows.FutureSince)), !v.rows.LoadedAt.IsZero()
+		}},
 	{"quorumlock_source_failing_rows", "Rows of the source whose last tick did not succeed.",
 		func(v *snapshot) (float64, bool) {
 			return float64(v.failingRows()), !v.rows.LoadedAt.IsZero() && !v.readAt.IsZero()

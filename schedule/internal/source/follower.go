@@ -52,6 +52,7 @@ type Follower[R any] struct {
 	config  Config[R]
 	table   table[R]
 	health  *health
+	audit   *audit
 	calls   atomic.Uint64 // the number of the last call that has started
 	refresh signal
 	lookups queue[func(validUntil time.Time, err error)]
@@ -62,8 +63,9 @@ type Follower[R any] struct {
 // NewFollower returns a Follower without rows. It starts no goroutine.
 func NewFollower[R any](config Config[R]) *Follower[R] {
 	h := &health{log: config.Logger, now: config.Now, invalid: make(map[string]string)}
-	f := &Follower[R]{config: config, health: h, refresh: make(signal, 1),
-		table: table[R]{host: config.Host, health: h, entries: make(map[string]entry)}}
+	a := newAudit(config.Logger, config.Now)
+	f := &Follower[R]{config: config, health: h, audit: a, refresh: make(signal, 1),
+		table: table[R]{host: config.Host, health: h, audit: a, entries: make(map[string]entry)}}
 	f.lookups.added = make(signal, 1)
 	return f
 }
@@ -96,8 +98,28 @@ func (f *Follower[R]) Load(ctx context.Context) error {
 	err := f.read(ctx, loadTimeout, nil)
 	if err == nil {
 		f.config.Host.Loaded()
+		f.audit.loadEnded(f.health.status().Rows)
+		f.verifySuspects(ctx)
 	}
 	return err
+}
+
+// verifySuspects looks up the rows on which lookups and loads have disagreed. It applies nothing.
+func (f *Follower[R]) verifySuspects(ctx context.Context) {
+	names, found := f.audit.toVerify(), make(map[string]uint64)
+	if len(names) > 0 {
+		rows, err := f.call(ctx, Validity, slices.Clone(names))
+		if err != nil {
+			return
+		}
+		for _, row := range rows {
+			name := f.config.Host.Name(row)
+			if _, wanted := slices.BinarySearch(names, name); wanted {
+				found[name] += f.config.Host.Digest(row) // a duplicate differs too
+			}
+		}
+	}
+	f.audit.verified(names, found)
 }
 
 // LoadSoon brings the next load forward. It does not block.
@@ -106,7 +128,7 @@ func (f *Follower[R]) LoadSoon() { f.refresh.send() }
 // Status returns the state of the source. It does not wait for a call.
 func (f *Follower[R]) Status() bridge.SourceStatus {
 	status := f.health.status()
-	status.Enabled, status.Every = true, f.config.Every
+	status.Enabled, status.Every, status.SourceFindings = true, f.config.Every, f.audit.status()
 	return status
 }
 

@@ -3,6 +3,7 @@ package source
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
@@ -20,6 +21,10 @@ type Host[R any] interface {
 	// Stop gets the name of a row that is invalid or deleted. Deleted follows for the latter.
 	Stop(name string)
 	Deleted(name string)
+	// Since returns the Since that applies to a row that Put has accepted, or zero.
+	Since(row R) time.Time
+	// HasTicks reports whether the named row has ticks in the future.
+	HasTicks(name string) bool
 	// Loaded is called after each successful load. It must not block.
 	Loaded()
 }
@@ -28,13 +33,15 @@ type Host[R any] interface {
 type entry struct {
 	call            uint64
 	digest          uint64
-	present, usable bool // there is a row; it is valid
+	loaded          uint64 // the digest in the last load
+	present, usable bool   // there is a row; it is valid
 }
 
 // A table remembers the rows that the Host has.
 type table[R any] struct {
 	host   Host[R]
 	health *health
+	audit  *audit
 
 	// mu guards the fields below, and the calls of the Host. It is held for one row at a time, so
 	// that a long load does not delay lookups.
@@ -117,12 +124,21 @@ func (t *table[R]) applyRow(call uint64, name string, rows []R, i int) {
 	if last.call > call || !known && t.lastLoad > call {
 		return
 	}
+	if next.loaded = last.loaded; call == t.lastLoad {
+		if next.loaded = next.digest; next.digest != last.digest || next.digest != last.loaded {
+			t.audit.rowLoaded(name, next.digest, i >= 0 && next.digest == last.loaded)
+		}
+	}
 	switch {
 	case next.present == last.present && next.digest == last.digest:
 		if next.usable = last.usable; next.usable {
 			t.host.Keep(rows[i])
 		}
 	case i == absent:
+		if t.host.HasTicks(name) {
+			t.audit.rowDeleted()
+		}
+		t.audit.sinceChanged(name, time.Time{})
 		t.host.Stop(name)
 		t.host.Deleted(name)
 		t.health.rowChanged(name, -1, nil)
@@ -131,9 +147,13 @@ func (t *table[R]) applyRow(call uint64, name string, rows []R, i int) {
 		if i != duplicate {
 			err = t.host.Put(rows[i])
 		}
-		if next.usable = err == nil; !next.usable {
+		var since time.Time
+		if next.usable = err == nil; next.usable {
+			since = t.host.Since(rows[i])
+		} else {
 			t.host.Stop(name)
 		}
+		t.audit.sinceChanged(name, since)
 		added := 1
 		if last.present {
 			added = 0
