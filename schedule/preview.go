@@ -17,7 +17,7 @@ const maxPreview = 1000
 // the schedule, such as a customer. They may quote the input, so escape them in HTML.
 type CheckResult struct {
 	Description string      // such as "every day at 09:00, Europe/Berlin"
-	Next        []time.Time // when the next ticks start, in the job's time zone
+	Next        []time.Time // the next ticks, in the job's time zone
 	Warnings    []string    // about likely mistakes, such as "* 9 * * *"; they change no times
 }
 

@@ -56,7 +56,7 @@ func TestZoneAndSpreadSetTheTimes(t *testing.T) {
 			t.Fatalf("got %q, %v, %v; want %q", sp.Description(), sp.Warnings, err, c.description)
 		}
 		times := ""
-		for _, at := range sp.PastTimes(now, now).All() {
+		for _, at := range sp.PastTimes(now, now.Add(48*time.Hour)).All() {
 			times += at.Format("02 15:04:05, ")
 		}
 		if !strings.HasPrefix(times+"end", c.times) {
@@ -64,7 +64,7 @@ func TestZoneAndSpreadSetTheTimes(t *testing.T) {
 		}
 		other, _ := time.LoadLocation(c.zone)
 		want := ticktime.EncodeZones(london, other)
-		if other == time.UTC {
+		if o.zone == time.UTC {
 			want += ";"
 		}
 		if got := sp.Zones(london); got != want {

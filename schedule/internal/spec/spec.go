@@ -71,7 +71,7 @@ func New(
 	if err := bounds.check(now); err != nil {
 		return Spec{}, err
 	}
-	s := Spec{Schedule: schedule, Location: location, Bounds: bounds, Warnings: warnings}
+	s := Spec{Schedule: schedule, Location: sharedZone(location), Bounds: bounds, Warnings: warnings}
 	switch job := schedule.(type) {
 	case gocron.CronJobSchedule:
 		err = s.setCrontab(parseCrontab(job.Crontab), now)

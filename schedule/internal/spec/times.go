@@ -101,7 +101,6 @@ func (s Spec) LongestInterval(limit time.Duration) (longest time.Duration) {
 // PastTimes holds the recent scheduled times of a job. It also holds the next few, so that several
 // scans for missed ticks can reuse it.
 type PastTimes struct {
-	spec      Spec
 	after     time.Time   // the exclusive start that was asked for
 	all       []time.Time // oldest first
 	ends      bool        // the schedule has no times beyond all
@@ -114,17 +113,17 @@ const (
 	// not enumerate a whole week, but always gets the times within firstWindow.
 	firstWindow  = 10 * time.Minute
 	windowGrowth = 8
-	// Lookahead is how many future times a PastTimes holds.
+	// Lookahead is how many future times a PastTimes holds at most.
 	Lookahead = 32
 )
 
-// PastTimes lists the scheduled times from after (exclusive) to now, and the next Lookahead times.
+// PastTimes lists the scheduled times from after (exclusive) to now, and at least the next two.
 func (s Spec) PastTimes(after, now time.Time) *PastTimes {
-	p := &PastTimes{spec: s, after: after}
+	p := &PastTimes{after: after}
 	for window := firstWindow; ; window *= windowGrowth {
 		from := now.Add(-window)
 		if list, ok := s.lister(from); ok {
-			p.fill(list, from, now)
+			p.fill(&s, list, from, now)
 		}
 		if p.truncated || !from.After(after) {
 			return p
@@ -134,25 +133,38 @@ func (s Spec) PastTimes(after, now time.Time) *PastTimes {
 
 // fill replaces the times with those of list, which starts at from. If list has too many, fill
 // keeps the previous times and sets p.truncated.
-func (p *PastTimes) fill(list gocronx.Lister, from, now time.Time) {
+func (p *PastTimes) fill(s *Spec, list gocronx.Lister, from, now time.Time) {
 	times, err := gocronx.FindDue(list, now)
 	p.truncated = err != nil || times.Next.IsZero() && len(times.All) >= gocronx.MaxTimes
 	if p.truncated {
 		return
 	}
 	if p.ends = times.Next.IsZero(); !p.ends {
-		listed, _ := list(slices.Index(times.All, times.Next) + Lookahead)
-		times = gocronx.Split(listed, now)
+		n := slices.Index(times.All, times.Next) + s.lookahead(times.All)
+		if len(times.All) < n {
+			listed, _ := list(n)
+			times = gocronx.Split(listed, now)
+		}
+		times.All = times.All[:min(n, len(times.All))]
 	}
 	if p.after.After(from) {
 		from = p.after
 	}
 	p.all = nil
 	for _, at := range times.All {
-		if at.After(from) && p.spec.Includes(at) {
+		if at.After(from) && s.Includes(at) {
 			p.all = append(p.all, at.UTC())
 		}
 	}
+}
+
+// lookahead returns how many future times are worth their memory, given some consecutive times. A
+// Locker needs them all, because its replicas may lag by several ticks.
+func (s *Spec) lookahead(times []time.Time) int {
+	if n := len(times); s.calendar != nil && n > 1 && times[n-1].Sub(times[n-2]) > time.Minute {
+		return 2
+	}
+	return Lookahead
 }
 
 // All returns the times, oldest first.

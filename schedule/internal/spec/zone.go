@@ -2,6 +2,7 @@ package spec
 
 import (
 	"errors"
+	"reflect"
 	"strings"
 	"sync"
 	"time"
@@ -21,7 +22,7 @@ type zoneCache struct {
 	zones map[string]*time.Location
 }
 
-var namedZones, storedZones zoneCache
+var namedZones, storedZones, jobZones zoneCache
 
 func (c *zoneCache) get(
 	key string, load func(string) (*time.Location, error),
@@ -44,6 +45,15 @@ func (c *zoneCache) get(
 
 // namedZone is like time.LoadLocation, but its callers share the result.
 func namedZone(name string) (*time.Location, error) { return namedZones.get(name, time.LoadLocation) }
+
+// sharedZone returns an earlier copy of a zone, if there is one. A source may load a zone for each row.
+func sharedZone(zone *time.Location) *time.Location {
+	first, _ := jobZones.get(zone.String(), func(string) (*time.Location, error) { return zone, nil })
+	if reflect.DeepEqual(first, zone) {
+		return first
+	}
+	return zone
+}
 
 // location returns the zone in which the crontab is read: its own, or else the job's.
 func (tab crontab) location(ofJob *time.Location) (*time.Location, error) {
