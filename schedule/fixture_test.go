@@ -217,7 +217,7 @@ func (f *fleet) check() {
 func (f *fleet) claimer(name string, job string) *claim.Claimer {
 	f.Helper()
 	access := bridge.Open(f.client(name, 0))
-	return &claim.Claimer{Access: access, Job: job, Window: claim.NewWindow(access.NodeTimeout),
+	return &claim.Claimer{Access: &access, Job: job, Window: claim.NewWindow(access.NodeTimeout),
 		Abandoned: new(claim.Abandoned), Now: func() time.Time { return access.Clock.Now().Time() }}
 }
 

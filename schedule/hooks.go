@@ -3,6 +3,7 @@ package schedule
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,7 +22,7 @@ import (
 type hooks struct {
 	*dispatcher
 	job        *job
-	registered chan struct{}                // closed when job.gocron is set
+	registered sync.WaitGroup               // done when job.gocron is set
 	tickets    chan *ticket                 // from Lock to task; capacity 1
 	expected   atomic.Pointer[[2]time.Time] // the next two scheduled times; see expectTick
 	backup     backupTimer
@@ -30,17 +31,16 @@ type hooks struct {
 // register adds a job to gocron with the given schedule. If gocron is running, it may call Lock
 // before register returns.
 func register(s gocron.Scheduler, d *dispatcher, j *job, sp spec.Spec, tags []string) (err error) {
-	h := &hooks{dispatcher: d, job: j, registered: make(chan struct{}),
-		tickets: make(chan *ticket, 1)}
+	h := &hooks{dispatcher: d, job: j, tickets: make(chan *ticket, 1)}
+	h.registered.Add(1)
+	defer h.registered.Done()
 	h.expectTick(d.clock.Now()) // its peers are not known yet
 	definition, options := sp.GocronJob()
 	options = append(options, gocron.WithName(j.name), gocron.WithDistributedJobLocker(h))
 	if len(tags) > 0 { // otherwise keep the tags that WithGocron sets for all jobs
 		options = append(options, gocron.WithTags(tags...))
 	}
-	if j.gocron, err = s.NewJob(definition, gocron.NewTask(h.task), options...); err == nil {
-		close(h.registered)
-	}
+	j.gocron, err = s.NewJob(definition, gocron.NewTask(h.task), options...)
 	return err
 }
 
@@ -54,11 +54,7 @@ func (h *hooks) Lock(ctx context.Context, _ string) (gocron.Lock, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(h.life.ctx, cancel)()
-	select {
-	case <-h.registered:
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+	h.registered.Wait()
 	t, err := h.firedTick(ctx)
 	if err != nil {
 		if ctx.Err() == nil && !j.pastStopAt(h.clock.Now()) {

@@ -112,7 +112,7 @@ func NewLocker(c *redlock.Client, opts ...LockerOption) (*Locker, error) {
 }
 
 func (l *Locker) newClaimer(job string) *claim.Claimer {
-	return &claim.Claimer{Access: l.access, Job: job, Now: l.now, Window: l.window,
+	return &claim.Claimer{Access: &l.access, Job: job, Now: l.now, Window: l.window,
 		Abandoned: &l.abandoned, Controls: l.controls}
 }
 

@@ -182,7 +182,7 @@ func (r *lockerRecovery) newTrackedJob(j boundJob, times gocronx.RunTimes) *trac
 	host := &lockerHost{missedReporter{spec: &sp, observer: r.observer, log: r.tickLog,
 		calls: &r.missedCalls}}
 	return &trackedJob{listed: listed, Job: r.scanner.Adopt(&recovery.Job{Host: host,
-		Claimer: j.claimer, Ticks: ticks, Spec: sp, Unaligned: j.interval > 0})}
+		Claimer: j.claimer, Ticks: ticks, Spec: &sp, Unaligned: j.interval > 0})}
 }
 
 // verifyNewJobs compares the Spec of each new job with the times that gocron has listed.

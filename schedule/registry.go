@@ -95,7 +95,7 @@ func (r *registry) newJob(p parsedJob) *job {
 	j.ticks.Recorder = claim.NewRecorder(r.access.Engine, name, sp.Description(), o.history,
 		j.interval, j.ticks.MaxGrace()+j.delay)
 	j.ticks.Recorder.SetZones(sp.Zones(r.times.location))
-	j.claimer = &claim.Claimer{Access: r.access, Job: name, AllowOverlap: o.overlap == OverlapAllow,
+	j.claimer = &claim.Claimer{Access: &r.access, Job: name, AllowOverlap: o.overlap == OverlapAllow,
 		WaitForRun: o.overlap == OverlapWait, HasCheckpoint: o.exactlyOnce,
 		Offset:      sp.Bounds.Offset,
 		MaxAttempts: o.attempts, FinishCommit: true, Now: r.clock.Now, Window: r.window,
@@ -104,7 +104,7 @@ func (r *registry) newJob(p parsedJob) *job {
 	j.retry.maxSlotWait = r.dispatcher.maxSlotWait(j)
 	host := newJobHost(r.dispatcher, j, func() { r.retire(j) })
 	j.recovery = r.scanner.Adopt(&recovery.Job{Host: host, Claimer: j.claimer,
-		Ticks: j.ticks, Spec: sp, CatchUp: o.catchUp, MaxRunTime: j.retry.maxRunTime(),
+		Ticks: j.ticks, Spec: &j.spec, CatchUp: o.catchUp, MaxRunTime: j.retry.maxRunTime(),
 		Added: added, Row: p.recovery, AnnounceOnly: o.exactlyOnce})
 	if o.exactlyOnce {
 		j.once = r.checkpoints.NewJob(once.JobConfig{Host: onceHost{host}, Claimer: j.claimer,

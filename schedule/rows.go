@@ -45,7 +45,7 @@ func (h *rowHost) follow() {
 		return
 	}
 	rows := func() []*recovery.Job { return h.jobs.jobsOf(true) }
-	h.life.background.Go(func() { h.announcer.Run(ctx, rows) })
+	h.life.background.Go(func() { h.announcer.Run(ctx, h.access.Engine, rows, h.LoadSoon) })
 	h.life.background.Go(func() {
 		inUse := func(name string) bool { return h.jobs.findJob(name) != nil }
 		h.unlister.Run(ctx, h.access, h.clock.Now, inUse)
@@ -116,9 +116,10 @@ func (h *rowHost) Put(r Job) error {
 		}
 		_ = h.registry.remove(old) // fails only after Shutdown
 	}
+	name := p.name // Ask must not keep p in memory
 	p.recovery = &recovery.Row{Since: since, FirstUse: h.firstUse,
 		Edited: old != nil && (when != p.row.when || options != p.row.options),
-		Ask:    func(answer func(time.Time, error)) { h.Ask(p.name, answer) }}
+		Ask:    func(answer func(time.Time, error)) { h.Ask(name, answer) }}
 	if loaded := h.loaded.Load(); loaded != nil {
 		p.recovery.Unseen = *loaded
 	}

@@ -21,7 +21,7 @@ import (
 // A Claimer claims the ticks of one job for this replica. Set its fields before the first call.
 // Its methods may then be called concurrently.
 type Claimer struct {
-	Access        bridge.Access
+	Access        *bridge.Access
 	Job           string
 	AllowOverlap  bool              // runs take no run lock
 	WaitForRun    bool              // a tick that meets a run waits; see ErrTickWaits

@@ -181,7 +181,7 @@ func (c *Claimer) acquireRunLock(
 	ctx context.Context, out quorum.Outcome, ttl time.Duration,
 ) (lock *redlock.Lock, overlaps bool, err error) {
 	if !c.AllowOverlap {
-		lock, err = TryLock(ctx, c.Access, keyspace.RunLock+c.Job)
+		lock, err = TryLock(ctx, *c.Access, keyspace.RunLock+c.Job)
 		switch {
 		case errors.Is(err, redlock.ErrHeld):
 			return nil, true, err

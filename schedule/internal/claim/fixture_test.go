@@ -63,7 +63,7 @@ func clientOn(t *testing.T, config redlock.Config, nodes ...redisnode.Node) *red
 
 func newClaimer(client *redlock.Client) *Claimer {
 	access := bridge.Open(client)
-	return &Claimer{Access: access, Job: "job", Window: NewWindow(access.NodeTimeout),
+	return &Claimer{Access: &access, Job: "job", Window: NewWindow(access.NodeTimeout),
 		Abandoned: new(Abandoned),
 		Now:       func() time.Time { return access.Clock.Now().Time() }}
 }

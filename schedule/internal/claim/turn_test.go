@@ -13,7 +13,7 @@ import (
 func TestTurnEndsAsTakenOnlyAfterCommitOnMajority(t *testing.T) {
 	withFixture(t, func(t *testing.T, f *fixture) {
 		for _, c := range []*Claimer{f.a, f.b} {
-			r := roster.New(t.Context(), c.Access)
+			r := roster.New(t.Context(), *c.Access)
 			c.Rank = r.NewJob(c.Job, "", false)
 			go r.Run(func() []*roster.Job { return []*roster.Job{c.Rank} })
 		}

@@ -54,7 +54,7 @@ type Job struct {
 	Host    Host
 	Claimer *claim.Claimer
 	Ticks   claim.Template
-	Spec    spec.Spec
+	Spec    *spec.Spec
 	CatchUp CatchUp
 
 	// Added is when this replica got the job.

@@ -92,7 +92,7 @@ func (j *Job) Reloaded() bool { return j.reloaded }
 // resume fits the state that earlier Jobs of this name have left to j. Its first pass calls it.
 func (j *Job) resume(now time.Time) {
 	s := &j.state
-	if schedule := j.Spec.Description(); schedule != s.schedule {
+	if schedule := j.Ticks.Recorder.Description(); schedule != s.schedule {
 		s.schedule, s.added, s.closedUntil = schedule, cmp.Or(j.firstAdded, j.Added), time.Time{}
 		s.skim, s.skimmed = skimState{from: j.Scanner.config.Clock.At(s.added)}, span{}
 	}

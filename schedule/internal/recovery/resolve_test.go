@@ -51,9 +51,9 @@ func newHourlyJob(t *testing.T, nodes *redlocktest.Quorum, identity string) (*Jo
 	scanner.SetStart(access.Clock.Now())
 	recorder := claim.NewRecorder(access.Engine, "job", sp.Description(), ledger.MaxTicks,
 		time.Hour, spec.MaxDefaultGrace)
-	return scanner.Adopt(&Job{Host: host, Spec: sp, Added: access.Clock.Now(),
+	return scanner.Adopt(&Job{Host: host, Spec: &sp, Added: access.Clock.Now(),
 		Ticks: claim.Template{Recorder: recorder},
-		Claimer: &claim.Claimer{Access: access, Job: "job", Now: time.Now,
+		Claimer: &claim.Claimer{Access: &access, Job: "job", Now: time.Now,
 			Window: claim.NewWindow(access.NodeTimeout), Abandoned: new(claim.Abandoned)}}), host
 }
 

@@ -3,7 +3,6 @@ package recovery
 import (
 	"cmp"
 	"context"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -153,70 +152,4 @@ func lastActivity(r ledger.Snapshot) time.Time {
 		last = later(last, later(t.At, t.Began))
 	}
 	return last
-}
-
-// rowRefreshCost limits the refreshes of rows to 200 a second on average.
-const rowRefreshCost = 5 * time.Millisecond
-
-// A RowAnnouncer keeps the stored schedules of rows current. It announces a row only just after it
-// was read, so that a replica with an old copy does not replace the stored schedule.
-type RowAnnouncer struct {
-	wake chan struct{} // capacity 1
-
-	mu     sync.Mutex // guards the fields below
-	added  []*Job
-	loaded bool
-}
-
-// NewRowAnnouncer returns a RowAnnouncer. It starts no goroutine.
-func NewRowAnnouncer() *RowAnnouncer { return &RowAnnouncer{wake: make(chan struct{}, 1)} }
-
-// Add queues the first announcement of a job. It does not block.
-func (a *RowAnnouncer) Add(j *Job) { a.update(func() { a.added = append(a.added, j) }) }
-
-// Loaded says that all rows have just been read, which allows refreshes. It does not block.
-func (a *RowAnnouncer) Loaded() { a.update(func() { a.loaded = true }) }
-
-func (a *RowAnnouncer) update(change func()) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	change()
-	select {
-	case a.wake <- struct{}{}:
-	default:
-	}
-}
-
-// Run announces until ctx ends. Each load continues a round through all rows, for as many as the
-// time since the previous load allows. So the cost of a load does not grow with the rows.
-func (a *RowAnnouncer) Run(ctx context.Context, rows func() []*Job) {
-	var round []*Job // what remains of it
-	var renew bool
-	began, continued, renewed := time.Now(), time.Now(), time.Now()
-	for {
-		select {
-		case <-a.wake:
-		case <-ctx.Done():
-			return
-		}
-		a.mu.Lock()
-		added, loaded := a.added, a.loaded
-		a.added, a.loaded = nil, false
-		a.mu.Unlock()
-		announceAll(ctx, added, false)
-		if !loaded {
-			continue
-		}
-		now := time.Now()
-		if len(round) == 0 && now.Sub(began) >= minRefreshInterval+rand.N(minRefreshInterval) {
-			if round, began, renew = rows(), now, now.Sub(renewed) >= minRenewInterval; renew {
-				renewed = now
-			}
-		}
-		n := min(len(round), int(now.Sub(continued)/rowRefreshCost))
-		announceAll(ctx, round[:n], !renew)
-		if round, continued = round[n:], now; len(round) == 0 {
-			round = nil
-		}
-	}
 }

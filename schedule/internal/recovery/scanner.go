@@ -194,6 +194,7 @@ func (s *Scanner) scanBatch(ctx context.Context, jobs []*Job, snapshots []ledger
 		wg.Go(func() {
 			defer func() { <-scans }()
 			j.scan(ctx, snapshots[i], from[i], now)
+			j.state.shrink()
 		})
 	}
 	wg.Wait()

@@ -18,7 +18,7 @@ type scanState struct {
 	added    clock.Reading // since when this replica has had that schedule
 
 	nextScan    time.Time           // by the monotonic clock; zero before the first pass
-	times       *spec.PastTimes     // cached scheduled times; nil before the first scan
+	times       *spec.PastTimes     // cached scheduled times; may be nil between scans
 	closedUntil time.Time           // no tick up to this time needs to be checked again
 	open        []pastTick          // the ticks that the last scan left open
 	suspects    map[int64]time.Time // by tick ID: since when the tick has appeared lost
@@ -29,6 +29,16 @@ type scanState struct {
 	skim        skimState
 
 	inheritedUntil int64 // lineage.changed, once all inherited ticks are closed
+}
+
+// shrink frees what an idle job does not need until its next scan, such as days of past times.
+func (s *scanState) shrink() {
+	if len(s.suspects) == 0 {
+		s.suspects = nil
+	}
+	if len(s.open) == 0 && time.Until(s.nextScan) > maxRescanInterval {
+		s.times = nil
+	}
 }
 
 // wasOpen reports whether the last scan left the tick open.

@@ -1,0 +1,116 @@
+package recovery
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+// restartCheckInterval is the time between two looks for a restarted node. They send nothing.
+const restartCheckInterval = 5 * time.Second
+
+// rowRefreshCost limits the refreshes of rows to 200 a second on average.
+const rowRefreshCost = 5 * time.Millisecond
+
+// A RowAnnouncer keeps the stored schedules of rows current. It announces a row only just after it
+// was read, so that a replica with an old copy does not replace the stored schedule.
+type RowAnnouncer struct {
+	wake chan struct{} // capacity 1
+
+	mu     sync.Mutex // guards the fields below
+	added  []*Job
+	loaded bool
+}
+
+// NewRowAnnouncer returns a RowAnnouncer. It starts no goroutine.
+func NewRowAnnouncer() *RowAnnouncer { return &RowAnnouncer{wake: make(chan struct{}, 1)} }
+
+// Add queues the first announcement of a job. It does not block.
+func (a *RowAnnouncer) Add(j *Job) { a.update(func() { a.added = append(a.added, j) }) }
+
+// Loaded says that all rows have just been read, which allows refreshes. It does not block.
+func (a *RowAnnouncer) Loaded() { a.update(func() { a.loaded = true }) }
+
+func (a *RowAnnouncer) update(change func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	change()
+	select {
+	case a.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Run announces until ctx ends. Each load continues a round through all rows, for as many as the
+// time since the previous load allows. So the cost of a load does not grow with the rows.
+//
+// If a node may have lost its data, Run calls loadSoon, and refreshes all rows after that load.
+func (a *RowAnnouncer) Run(
+	ctx context.Context, engine *quorum.Engine, rows func() []*Job, loadSoon func(),
+) {
+	var round []*Job // what remains of it
+	var renew, restore bool
+	nodes, check := make(datasets, engine.Nodes()), time.NewTicker(restartCheckInterval)
+	defer check.Stop()
+	nodes.changed(engine)
+	began, continued, renewed := time.Now(), time.Now(), time.Now()
+	for {
+		select {
+		case <-a.wake:
+		case <-check.C:
+			if nodes.changed(engine) {
+				restore = true
+				loadSoon()
+			}
+		case <-ctx.Done():
+			return
+		}
+		a.mu.Lock()
+		added, loaded := a.added, a.loaded
+		a.added, a.loaded = nil, false
+		a.mu.Unlock()
+		announceAll(ctx, added, false)
+		if !loaded {
+			continue
+		}
+		if restore {
+			restore = false
+			announceAll(ctx, rows(), true)
+			continue
+		}
+		now := time.Now()
+		if len(round) == 0 && now.Sub(began) >= minRefreshInterval+rand.N(minRefreshInterval) {
+			if round, began, renew = rows(), now, now.Sub(renewed) >= minRenewInterval; renew {
+				renewed = now
+			}
+		}
+		n := min(len(round), int(now.Sub(continued)/rowRefreshCost))
+		announceAll(ctx, round[:n], !renew)
+		if round, continued = round[n:], now; len(round) == 0 {
+			round = nil
+		}
+	}
+}
+
+// A dataset identifies the data of one node. A flush changes only the end of its quarantine.
+type dataset struct {
+	runID, replicationID string
+	votesFrom            int64
+}
+
+// datasets has the last dataset of each node, or zero if the node has not been reached.
+type datasets []dataset
+
+// changed reports whether the client has seen a node with another dataset since the last call.
+func (d datasets) changed(engine *quorum.Engine) (changed bool) {
+	for i, last := range d {
+		if r := engine.CachedReport(i); r.Reachable {
+			d[i] = dataset{r.RunID, r.Identity, r.VotesFrom.UnixMilli()}
+			changed = changed || d[i] != last
+		}
+	}
+	return changed
+}
