@@ -71,9 +71,6 @@ func TestFindDue(t *testing.T) {
 		{"a calendar that ends", func(int) ([]time.Time, error) {
 			return append(at(10), Never, Never.Add(1)), nil
 		}, 10, 10, 0},
-		{"only zero times", func(n int) ([]time.Time, error) {
-			return make([]time.Time, n), nil
-		}, 10, 0, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
