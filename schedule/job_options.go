@@ -278,7 +278,7 @@ func WithZone(zone *time.Location) JobOption {
 				Hint: "WithZone: nil; check the error of time.LoadLocation"})
 		case time.Local:
 			o.errs = append(o.errs, &spec.Error{Reason: unknownZone,
-				Hint: "WithZone(time.Local): may differ between replicas"})
+				Hint: "WithZone(time.Local): may differ between replicas, so name the zone"})
 		}
 	})
 }

@@ -310,6 +310,24 @@ var scheduleMutants = []Mutant{
 // specMutants break the code that computes when a job fires.
 var specMutants = []Mutant{
 	{
+		Name:    "an hourly crontab has a gap in autumn",
+		Rule:    "an hourly crontab has a tick in both repeated hours",
+		File:    "schedule/internal/spec/croncalendar.go",
+		Old:     "isOnlyTime && !c.wall.isHourly()",
+		New:     "isOnlyTime",
+		Package: "./schedule/internal/spec",
+		Run:     "^(TestHourlyCrontabRunsEveryHour)$",
+	},
+	{
+		Name:    "lost schedules wait for their round",
+		Rule:    "the schedules of rows are stored again after a loss of data",
+		File:    "schedule/internal/recovery/rowannouncer.go",
+		Old:     "if nodes.changed(engine) {",
+		New:     "if false {",
+		Package: "./schedule",
+		Run:     "^(TestSchedulesOfRowsAreStoredAgainWithinAMinute)$",
+	},
+	{
 		Name:    "a daily crontab runs twice in autumn",
 		Rule:    "a crontab's only time in the repeated hour has one tick",
 		File:    "schedule/internal/spec/croncalendar.go",

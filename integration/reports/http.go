@@ -11,7 +11,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
@@ -35,6 +34,21 @@ func (s *service) routes() http.Handler {
 type preview struct {
 	Schedule string      `json:"schedule"`
 	Next     []time.Time `json:"next"`
+	Warnings []string    `json:"warnings,omitempty"`
+}
+
+// check returns the preview of a job with its next n times, or what the customer must correct.
+func (s *service) check(j schedule.Job, n int) (preview, error) {
+	checked, err := s.scheduler.Check(j, n)
+	if input, ok := errors.AsType[*schedule.InputError](err); ok {
+		return preview{}, invalid(input.Reason)
+	}
+	for i := 1; i < len(checked.Next); i++ {
+		if checked.Next[i].Sub(checked.Next[i-1]) < time.Minute { // as with "@every 1s"
+			return preview{}, invalid("crontab: reports must be at least a minute apart")
+		}
+	}
+	return preview{checked.Description, checked.Next, checked.Warnings}, err
 }
 
 func (s *service) putReport(req *http.Request) (any, error) {
@@ -43,16 +57,11 @@ func (s *service) putReport(req *http.Request) (any, error) {
 	if zone, err := time.LoadLocation(r.zone); err != nil || zone == time.Local {
 		return nil, invalid(fmt.Sprintf("unknown zone %q: use a name such as Europe/Berlin", r.zone))
 	}
-	description, next, err := s.scheduler.Preview(s.reportJob(r), 3)
+	p, err := s.check(s.reportJob(r), 3)
 	if err != nil {
-		return nil, invalid(withoutPrefix(err))
+		return nil, err
 	}
-	for i := 1; i < len(next); i++ {
-		if next[i].Sub(next[i-1]) < time.Minute { // as with "@every 1s"
-			return nil, invalid("crontab: reports must be at least a minute apart")
-		}
-	}
-	return preview{description, next}, s.change(req, `
+	return p, s.change(req, `
 		INSERT INTO reports AS r (job, customer, title, crontab, zone) VALUES ($1, $2, $3, $4, $5)
 		ON CONFLICT (job) DO UPDATE SET title = $3, crontab = $4, zone = $5,
 			since = CASE WHEN (r.crontab, r.zone) = ($4, $5) THEN r.since ELSE now() END`,
@@ -66,14 +75,14 @@ func (s *service) putReminder(req *http.Request) (any, error) {
 	}
 	r := reminder{job: jobName("reminder", req), customer: req.PathValue("customer"),
 		title: req.FormValue("title"), due: due}
-	description, next, err := s.scheduler.Preview(reminderJob(r), 1)
+	p, err := s.check(reminderJob(r), 1)
 	if err != nil {
-		return nil, invalid(withoutPrefix(err))
+		return nil, err
 	}
-	if len(next) == 0 {
+	if len(p.Next) == 0 {
 		return nil, invalid("due: use a time in the future")
 	}
-	return preview{description, next}, s.change(req, `
+	return p, s.change(req, `
 		INSERT INTO reminders (job, customer, title, due) VALUES ($1, $2, $3, $4)
 		ON CONFLICT (job) DO UPDATE SET title = $3, due = $4`, r.job, r.customer, r.title, r.due)
 }
@@ -114,12 +123,6 @@ func jobName(kind string, req *http.Request) string {
 type invalid string
 
 func (e invalid) Error() string { return string(e) }
-
-// withoutPrefix returns the part of an error of Preview that says what is wrong.
-func withoutPrefix(err error) string {
-	_, reason, _ := strings.Cut(err.Error(), redlock.ErrInvalid.Error()+": ")
-	return reason
-}
 
 // An api handles a customer's request. Its result is sent as JSON.
 type api func(*http.Request) (any, error)

@@ -193,8 +193,11 @@ func (s Spec) Has(at time.Time) bool {
 // its cost does not depend on the number of ticks.
 func (s Spec) LastTime(after, until time.Time) (last time.Time) {
 	for from := after; ; from = after.Add(until.Sub(after) / 2) {
-		next := s.NextTimes(from, 1)
+		next := s.NextTimes(from, 2)
 		if len(next) > 0 && !next[0].After(until) && s.Includes(next[0]) {
+			if len(next) == 1 || next[1].After(until) {
+				return next[0]
+			}
 			last, after = next[0], next[0]
 		} else {
 			until = from
