@@ -158,7 +158,7 @@ const maxCatchUp = 100
 // Of the ticks that no replica ran, at most the newest last are caught up, and none that is older
 // than within. They run one at a time, oldest first, with Tick.Missed set. With last = 1 only the
 // newest missed tick runs, however many there were. last must be from 1 to 100, and within must be
-// longer than Grace; see [WithGrace]. A replica has at most eight catch-up runs in progress, or as
+// longer than Grace; see [WithGrace]. A replica has at most eight catch-up calls in progress, or as
 // many as [WithConcurrency] or the limit in [WithGocron] allows.
 //
 // This includes ticks that were due while no replica was up, if the nodes already stored the job's
