@@ -113,6 +113,12 @@ func TestEditKeepsTheTicksThatBothSchedulesHave(t *testing.T) {
 		}, "", "5+0"},
 		{"while no replica is up", whileDown(nothing, everyDay), "05:00*", ""},
 		{"but not after a deletion", whileDown((*database).delete, everyDay), "", ""},
+		{"nor after a deletion while no replica was up", whileDown(nothing, func(d *database) {
+			d.delete()
+			d.start()
+			everyDay(d)
+			d.publish()
+		}), "", ""},
 		{"nor from before the former Since", whileDown(func(d *database) {
 			d.change(func(j *Job) { j.Since = d.at(time.Hour) })
 		}, everyDay), "", ""},

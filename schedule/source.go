@@ -14,6 +14,10 @@ import (
 
 // A Job is one row of a [Source]. Its first four fields are the arguments of [Scheduler.Add]. Each
 // run calls the Run that the Source has returned last, so Run may capture the row's other columns.
+//
+// If a one-time job is moved, its old tick gets no further retry or attempt. A row with a single
+// time has OverlapWait in place of OverlapSkip, so that its new time waits for a run in progress.
+// That needs a history; see WithHistory.
 type Job struct {
 	Name    string
 	When    gocron.JobDefinition
@@ -22,13 +26,14 @@ type Job struct {
 
 	// Since is when the job got these times: when it was created, rescheduled or enabled. Ticks from
 	// then on are run, caught up or reported, even if no replica knew the row when they were due.
-	// Earlier ticks are not. If Since is zero, ticks count as they do for Add: a row that comes back
-	// with the same times has missed the ticks in between. A one-time job ignores Since.
+	// An earlier tick counts only if the row's previous times had it too. If Since is zero, ticks
+	// count as they do for Add: a row that comes back with the same times has missed the ticks in
+	// between. A one-time job ignores Since.
 	//
 	// Ticks count at most six days back, and not from before the first use of WithSource on these
 	// nodes. If the times change and Since does not, as when a deploy adds WithSpread, they count as
 	// for Add. A column that changes with every edit works too, but a replica that starts after the
-	// edit then drops the ticks that were still waiting. If a job gets earlier times back, the ticks
+	// edit can then drop ticks that have not started. If a job gets earlier times back, the ticks
 	// in between may count when Since is zero, or on a replica that has not noticed the change.
 	Since time.Time
 }

@@ -4,7 +4,8 @@
 -- ARGV  1 '' always announces the job. '?' is a refresh: it announces the job only if the hash has
 --         a different schedule or none, and otherwise costs one read.
 --       2 for how long the replica has had the job, ms, and its identity. For a row, a value for the
---         field first (see former.lua) and a colon can come first. 'stopped' announces nothing.
+--         field first (see former.lua) and a colon can come first; 'stopped' announces nothing.
+--         A comma and a time, ms, before the colon say that the row was deleted or invalid then.
 --       3 the schedule (see plan.lua)  4 the job's name; '' does not list the job
 --       5 when the replica started, ms, or 0. The field started holds the latest of these times.
 --       6 TTL of both keys, ms
@@ -39,10 +40,13 @@ local function announce(hash, mode, announcer, text, job, started)
   local schedule, ours, zones = parseSchedule(text)
   local since, theirs = parsePlan(stored[1])
   local same = theirs == ours
-  local first, rest = string.match(announcer, '^(%w+):(.*)$')
+  local first, absent, rest = string.match(announcer, '^(%w+),?(%d*):(.*)$')
   if first == 'stopped' then
     if since and stored[7] ~= first then noteStop(hash, stored[8]) end
     return '+', ''
+  end
+  if since and not same and tonumber(since) < (tonumber(absent or '') or 0) then
+    stored[7], stored[8] = 'stopped', noteStop(hash, stored[8])
   end
   announcer = rest or announcer
   local theirFirst = tonumber(stored[7] or 0) or now()

@@ -49,7 +49,9 @@ end
 
 local function claim(lock, hash, owner, proposal)
   local fields = call('HMGET', hash, 'low', 't' .. tick, 'gone', 'plan', 'former')
-  if fields[4] and not fields[2] and string.sub(owner, -2) == '.c' then -- not for a request
+  -- A request has no period, and a checkpoint decides by itself.
+  local hasPeriod = string.sub(owner, -2) == '.c' and string.sub(owner, -4) ~= '.k.c'
+  if hasPeriod and fields[4] and not fields[2] then
     fields[2] = periodRecord(hash, string.gsub(fields[4], '\n', ' ') .. '\n' .. (fields[5] or ''),
       owner)
   end

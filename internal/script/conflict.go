@@ -12,6 +12,7 @@ type Announcer struct {
 
 	// For a row; see former.lua.
 	CountsAfter int64 // only later ticks count; in ms
+	Absent      int64 // when the replica last saw the row deleted or invalid, in ms; 0 if unknown
 	Stopped     bool  // the row is deleted or invalid
 }
 
@@ -21,8 +22,8 @@ func (a Announcer) String() string {
 	switch {
 	case a.Stopped:
 		return "stopped:" + text
-	case a.CountsAfter > 0:
-		return fmt.Sprint(a.CountsAfter, ":", text)
+	case a.CountsAfter > 0, a.Absent > 0:
+		return fmt.Sprintf("%d,%d:%s", max(a.CountsAfter, 0), max(a.Absent, 0), text)
 	}
 	return text
 }

@@ -9,12 +9,14 @@
 local maxFormer = 8 -- MaxFormer
 
 -- noteStop records that no tick so far counts for a later schedule. The offsets still matter.
+-- It returns the new value of former.
 local function noteStop(hash, former)
   redis.call('HSET', hash, 'first', 'stopped')
   if former then
     former = string.gsub(former, '%d+ (%d+) ([^\n]*)', '%1 %1 %2')
     redis.call('HSET', hash, 'former', former)
   end
+  return former
 end
 
 -- noteFormer records that a schedule, stored at the time since, is being replaced.

@@ -96,6 +96,9 @@ func (j *Job) Announce(refresh bool) (sent <-chan struct{}) {
 		Announcer: script.Announcer{Replica: j.access.Identity, Age: j.announced.age()}}
 	if j.Row != nil {
 		w.Announcer.CountsAfter, w.Announcer.Stopped = j.Row.Since.UnixMilli()-1, stopped
+		if !j.Row.Edited { // no replica may have been up when the row stopped
+			w.Announcer.Absent = j.Row.Unseen.UnixMilli()
+		}
 	}
 	if j.policy.attempts > 1 { // see decideAttempt
 		w.Started = j.Scanner.startMs

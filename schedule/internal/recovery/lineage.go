@@ -54,12 +54,13 @@ func (l *lineage) formerTime(at time.Time) (former time.Time) {
 	if row := l.job.Row; row != nil && row.Since.Add(-maxSinceLead).UnixMilli() > l.changed {
 		return time.Time{}
 	}
-	if own := l.timeIn(l.own, at); !own.IsZero() {
+	if own, _ := l.timeIn(l.own, at); !own.IsZero() {
 		return own
 	}
 	nodes := 0
 	for _, stored := range l.byNode {
-		if found := l.timeIn(stored, at); !found.IsZero() {
+		// A node joins the periods of a schedule that soon comes back, so the order proves nothing.
+		if found, lacked := l.timeIn(stored, at); !found.IsZero() && !lacked {
 			nodes, former = nodes+1, later(former, found)
 		}
 	}
@@ -69,19 +70,20 @@ func (l *lineage) formerTime(at time.Time) (former time.Time) {
 	return former
 }
 
-// timeIn is formerTime for one list of schedules. Every schedule since the tick must have had it.
-func (l *lineage) timeIn(list []script.FormerSchedule, at time.Time) (former time.Time) {
+// timeIn is formerTime for one list of schedules. It stops at one that was in force since the
+// tick and lacked it.
+func (l *lineage) timeIn(list []script.FormerSchedule, at time.Time) (former time.Time, lacked bool) {
 	for _, f := range list {
 		other := l.others[f.Description]
 		switch then := other.Counterpart(at); {
-		case f.Until < earlier(then, at).UnixMilli():
+		case f.Until != 0 && f.Until < earlier(then, at).UnixMilli():
 		case !other.Shares(at):
-			return former
+			return former, true
 		case f.Since < min(then.UnixMilli(), f.Until) && l.continues(f.Description):
 			former = later(former, then)
 		}
 	}
-	return former
+	return former, false
 }
 
 // continues reports whether the job can inherit from a schedule. A job of Add with another calendar
@@ -144,7 +146,8 @@ func (v *view) periodRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerd
 		reads := v.Tick(then.UnixMilli(), v.voters)
 		if !slices.ContainsFunc(reads, func(r ledger.LateRead) bool {
 			offset := ledger.OffsetOf(r.Owner)
-			return r.Owner != "" && (offset == other.Offset || offset == 0 && !v.job.Spec.Has(then))
+			return r.Owner != "" && offset == other.Offset ||
+				(r.Owner != "" || r.Ended) && offset == 0 && !v.job.Spec.Has(then)
 		}) {
 			continue
 		}

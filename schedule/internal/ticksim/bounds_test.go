@@ -53,7 +53,8 @@ func (c tickCheck) checkMissedInTime() {
 		return
 	}
 	for _, t := range c.registrations {
-		if len(t.job.due(c.at.Add(-time.Millisecond), c.at)) == 0 {
+		if len(t.job.due(c.at.Add(-time.Millisecond), c.at)) == 0 ||
+			t.row != nil && c.hasOtherOffset(t.row) {
 			continue
 		}
 		waits := c.droppedCommits[c.id.job]

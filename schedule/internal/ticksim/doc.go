@@ -52,6 +52,8 @@
 //   - No tick runs or is reported if its row has lacked that time for more than 10 s.
 //   - A healthy replica reads an edit with its next load, or within 3 s of Refresh.
 //   - A healthy replica that has read a row claims its ticks on time.
+//   - A tick that each later version has is run or reported, with one offset. A restart excuses
+//     it only if all nodes have lost their data.
 //   - An earlier answer of the table does not undo a later one.
 //
 // TestEviction makes nodes evict keys. No tick may run twice, or run and be reported as missed. If

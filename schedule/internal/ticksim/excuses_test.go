@@ -52,7 +52,7 @@ var (
 	jobGone = newExcuse("unreported: no replica had the job with this schedule for long enough",
 		"No replica has the job any more.")
 	rowLostTime = newExcuse("unreported: its row lost the time before a report was due",
-		"For a row, that includes the unstarted ticks of its old times.")
+		"For a row, that includes unstarted ticks that its new times lack.")
 	rowUnknown = newExcuse("unreported: no replica knew the row in time, and Since does not cover it",
 		"No replica knew the row's times when the tick was due")
 	allDataGone = newExcuse("unreported: all nodes lost their data before the report",
@@ -68,7 +68,7 @@ var (
 	wrongReport = newExcuse("reported twice, or despite a run, after most nodes restarted",
 		"A tick can be reported twice if most nodes lose their data between the reports.")
 	rowGotTimeBack = newExcuse("a row got its time back, without Since or unseen by the replica",
-		"A recurring row also needs a correct `Since`.")
+		"If a row loses a time and gets it back")
 )
 
 // Why an action of an operator had another effect than usual.

@@ -60,6 +60,12 @@ func (c tickCheck) counterpart(r *row) (_ tickID, ok bool) {
 	return tickID{}, false
 }
 
+// hasOtherOffset reports whether the tick's period was committed with the row's other offset.
+func (c tickCheck) hasOtherOffset(r *row) bool {
+	id, ok := c.counterpart(r)
+	return ok && c.ticks[id] != nil && len(c.ticks[id].commits) > 0
+}
+
 // checkPeriod checks that the period of a tick that was due under r has exactly one outcome.
 func (c tickCheck) checkPeriod(r *row) {
 	id, ok := c.counterpart(r)
@@ -73,7 +79,7 @@ func (c tickCheck) checkPeriod(r *row) {
 			return
 		}
 	}
-	if other := c.ticks[id]; other == nil || len(other.commits) == 0 {
+	if !c.hasOtherOffset(r) {
 		c.checkClaimedOnTime()
 	}
 	c.checkOutcome(func() *excuse { return c.rowExcuse(r, c.at.Add(-r.offset)) })
@@ -119,7 +125,7 @@ func (c tickCheck) canKnow(t *registration, period time.Time) bool {
 		}
 		// Only a load refreshes a row's stored schedule.
 		stored, ok := c.healthyFor(old, c.lastMajorityRestart(at), storedWithin+c.table.reload)
-		return ok && stored.Before(at)
+		return ok && stored.Before(at) && !c.allDataLost(at.Add(-storedWithin-c.table.reload), t.from)
 	})
 }
 
