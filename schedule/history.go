@@ -156,7 +156,7 @@ func readTicks(
 	if err != nil {
 		return h, fmt.Errorf("schedule: %s of %q: %w", op, job, err)
 	}
-	read, errs, err := access.Engine.ReadTicks(ctx, job, newest, at...)
+	read, errs, err := access.Engine.Jobs().ReadTicks(ctx, job, newest, at...)
 	h.Since, h.Pause = read.Since, pauseRecordOf(read)
 	for _, t := range read.Ticks {
 		h.Ticks = append(h.Ticks, tickRecordOf(job, t, localOf(read)))
@@ -186,7 +186,7 @@ func ReadJobs(ctx context.Context, c *redlock.Client) ([]JobRecord, error) {
 	if err != nil {
 		return nil, fmt.Errorf("schedule: %s: %w", op, err)
 	}
-	read, errs, err := access.Engine.ReadJobs(ctx)
+	read, errs, err := access.Engine.Jobs().ReadJobs(ctx)
 	var jobs []JobRecord
 	for _, j := range read {
 		job := JobRecord{Name: j.Name, Schedule: j.Schedule, Seen: j.Seen,

@@ -108,7 +108,7 @@ func (a *action) rerunRequest(ctx context.Context, at time.Time) (script.Control
 // readTick returns the status of the tick at a time in Unix milliseconds. It reads that tick by
 // its time, because the nodes also keep some failures that are older than the newest ticks.
 func (a *action) readTick(ctx context.Context, at int64) (ledger.TickStatus, error) {
-	history, errs, err := a.Engine.ReadTicks(ctx, a.job, ledger.MaxTicks, at)
+	history, errs, err := a.Engine.Jobs().ReadTicks(ctx, a.job, ledger.MaxTicks, at)
 	if err := a.ReadError(a.op, a.job, errs, err); err != nil {
 		return ledger.TickStatus{}, fmt.Errorf("nothing was changed: %w", err)
 	}
@@ -194,9 +194,9 @@ func (a *action) awaitAnswer(
 			failure.Err = quorum.ErrStopped
 			continue
 		}
-		answer := a.Engine.ReadAnswer(ctx, req)
+		answer := a.Engine.Jobs().ReadAnswer(ctx, req)
 		if answer.Verdict == ledger.AnswerNotStarted {
-			job, _ := a.Engine.ReadJob(ctx, a.job) // a failed read shows no holder
+			job, _ := a.Engine.Jobs().ReadJob(ctx, a.job) // a failed read shows no holder
 			return answer, overlapError(job)
 		}
 		if answer.Verdict != ledger.AnswerPending {

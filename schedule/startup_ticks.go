@@ -93,7 +93,8 @@ func (t startupTick) wasScheduled(ctx context.Context) bool {
 	if j.row != nil {
 		return j.recovery.RowOwes(ctx, t.At)
 	}
-	return j.claimer.Access.Engine.Jobs().WasScheduled(ctx, j.name, j.ticks.Recorder.Description(), t.ID())
+	return j.claimer.Access.Engine.Jobs().WasScheduled(ctx, j.name,
+		j.ticks.Recorder.Description(), t.ID())
 }
 
 // reportUndecided reports that this replica could not claim the tick.

@@ -124,7 +124,7 @@ func (j *Job) rowStart(history func() ledger.JobHistory, known time.Time) time.T
 // RowOwes reports whether a tick from before this replica had the row counts, and neither it nor a
 // later tick has been committed. It blocks while it reads the nodes.
 func (j *Job) RowOwes(ctx context.Context, at time.Time) bool {
-	r, _ := j.access.Engine.ReadJob(ctx, j.name)
+	r, _ := j.access.Engine.Jobs().ReadJob(ctx, j.name)
 	if !r.Answered() {
 		return false
 	}

@@ -41,7 +41,8 @@ func FirstUse(ctx context.Context, access bridge.Access) (_ time.Time, isNew boo
 			if !found { // if the write fails, the next replica only reaches back less far
 				record = script.Control{ControlKey: script.SourceKey, Version: nodes.Now().UnixMicro(),
 					By: access.Identity}
-				access.Engine.Jobs().RepairControls(ctx, []script.Control{record}) // even if pauses fill the hash
+				// A repair succeeds even if pauses fill the hash.
+				access.Engine.Jobs().RepairControls(ctx, []script.Control{record})
 			}
 			return time.UnixMicro(record.Version), !found
 		}
