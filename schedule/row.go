@@ -30,7 +30,7 @@ type row struct {
 type rowVersion struct {
 	spec     *spec.Spec
 	run      atomic.Pointer[func(context.Context, Tick) error] // as the Source last returned it
-	replaced chan struct{}                                     // closed when the row has a newer version
+	replaced chan struct{}                                     // closed by the next version
 }
 
 // follow makes j the row's newest job, and returns the function for j's runs. That calls the row's

@@ -49,11 +49,14 @@ var editMutants = []Mutant{
 		Run:     "^TestPeriodRunsOnceWhateverItsOffset$",
 	},
 	{
-		Name:    "edits: kept data is no evidence, simulated table",
-		Rule:    "a tick that a node with its data lacks is run or reported",
-		File:    "internal/ledger/schedule.go",
-		Old:     "restoredSince(j) < at",
-		New:     "false",
+		Name: "edits: a late row leaves no evidence, simulated table",
+		Rule: "a tick from before the nodes knew its row is reported after a restart",
+		File: "schedule/internal/recovery/facts.go",
+		Old:  "f.staleRecord = v.HasStaleRecord(id)",
+		New: "f.staleRecord = v.HasStaleRecord(id)\n" +
+			"if t.At.Before(j.Scanner.config.Clock.At(j.Added)) &&\n" +
+			"!v.ScheduleSince(j.Ticks.Recorder.Description()).Before(t.At) {\n" +
+			"f.owed, f.lacksResult = false, false\n}",
 		Package: "./schedule/internal/ticksim",
 		Run:     "^TestTable$",
 		Env:     moreSeeds,

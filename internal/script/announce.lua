@@ -3,7 +3,7 @@
 -- KEYS  1 hash with the fencing counter and the ticks  2 the list of jobs
 -- ARGV  1 '' always announces the job. '?' is a refresh: it announces the job only if the hash has
 --         a different schedule or none, and otherwise costs one read.
---       2 for how long the replica has had the job, ms, and its identity. For a row, a value for the
+--       2 for how long the replica has had the job, ms, and its identity. A value for the
 --         field first (see former.lua) and a colon can come first; 'stopped' announces nothing.
 --         A comma and a time, ms, before the colon say that the row was deleted or invalid then.
 --       3 the schedule (see plan.lua)  4 the job's name; '' does not list the job

@@ -1,4 +1,4 @@
--- former: remembers the schedules that a job has had, so that a new schedule keeps the ticks that it
+-- former: remembers the former schedules of a job, so that a new schedule keeps the ticks that it
 -- shares with them. This fragment is prepended to announce.lua, after conflict.lua.
 --
 -- It uses two fields of the job's hash, which earlier versions ignore. Times are in ms.

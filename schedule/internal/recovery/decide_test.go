@@ -148,7 +148,8 @@ var decisions = []struct {
 	{"depends on joining nodes", defaults, facts{records: unread, undecidable: true}, keepOpen},
 	{"is within Grace, while nodes are down", defaults,
 		facts{records: unread, overdue: inGrace}, awaitStart},
-	{"depends on nodes that are down", catchUp2In1h, facts{records: unread, overdue: time.Hour}, keepOpen},
+	{"depends on nodes that are down", catchUp2In1h,
+		facts{records: unread, overdue: time.Hour}, keepOpen},
 }
 
 func TestDecide(t *testing.T) {

@@ -48,8 +48,8 @@ func (v *view) factsOf(t *pastTick) facts {
 	}
 	t.dataLoss, t.Trusted = f.records == ledger.LateForgotten, j.trustedNodes(reads)
 	f.age, f.overdue = v.now.Sub(t.At), v.now.Sub(t.cutoff)
-	f.skimmed, f.taken, f.restarted = j.state.skimmed.covers(id), j.isTaken(reads), v.RestartedSince(id)
-	f.paused = v.pause.Covers(id)
+	f.skimmed, f.taken = j.state.skimmed.covers(id), j.isTaken(reads)
+	f.restarted, f.paused = v.RestartedSince(id), v.pause.Covers(id)
 	if t.recorded && !j.Spec.Has(t.At) {
 		f.newOffset = v.lineage.hasNewOffset(t.At)
 		f.leftRow = j.Row != nil && !f.newOffset

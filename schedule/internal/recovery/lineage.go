@@ -72,7 +72,9 @@ func (l *lineage) formerTime(at time.Time) (former time.Time) {
 
 // timeIn is formerTime for one list of schedules. It stops at one that was in force since the
 // tick and lacked it.
-func (l *lineage) timeIn(list []script.FormerSchedule, at time.Time) (former time.Time, lacked bool) {
+func (l *lineage) timeIn(
+	list []script.FormerSchedule, at time.Time,
+) (former time.Time, lacked bool) {
 	for _, f := range list {
 		other := l.others[f.Description]
 		switch then := other.Counterpart(at); {

@@ -15,7 +15,8 @@ import (
 
 // The parts of a description; see Spec.Description.
 var (
-	boundsPattern   = regexp.MustCompile(`(?s)^(.*?)(?:, plus (\w+))?(?:, from (\S+))?(?:, until (\S+))?$`)
+	boundsPattern = regexp.MustCompile(
+		`(?s)^(.*?)(?:, plus (\w+))?(?:, from (\S+))?(?:, until (\S+))?$`)
 	zonePattern     = regexp.MustCompile(`^(.*), ([A-Za-z]\S*|local time .*)$`)
 	intervalPattern = regexp.MustCompile(`^every (?:(\d+) )?(hour|minute|second)s?$`)
 	daysPattern     = regexp.MustCompile(`^every (?:(\d+) )?(day|week|month)s?(?: on (.+))? at (.+)$`)
@@ -106,7 +107,8 @@ func describedDays(stride uint, unit string, days, clocks []string) gocron.JobDe
 		}
 		times = append(times, at)
 	}
-	weekly, monthly := gocron.WeeklyJobSchedule{AtTimes: times}, gocron.MonthlyJobSchedule{AtTimes: times}
+	weekly := gocron.WeeklyJobSchedule{AtTimes: times}
+	monthly := gocron.MonthlyJobSchedule{AtTimes: times}
 	for day := range time.Weekday(7) {
 		if slices.Contains(days, day.String()) {
 			weekly.DaysOfWeek = append(weekly.DaysOfWeek, day)

@@ -33,7 +33,8 @@ func TestDescriptionGivesBackItsTicks(t *testing.T) {
 			}
 			other, ticks := present.Other(old.Description()), old.PastTimes(now, end).All()
 			for _, tick := range present.NextTimes(now, 6*96) {
-				if want := slices.ContainsFunc(ticks, tick.Add(bounds.Offset).Equal); other.Shares(tick) != want {
+				want := slices.ContainsFunc(ticks, tick.Add(bounds.Offset).Equal)
+				if other.Shares(tick) != want {
 					t.Errorf("%q shares %v: got %t, want %t", old.Description(), tick, !want, want)
 					break
 				}

@@ -52,7 +52,8 @@ func (cl *cluster) readHistory(j jobConfig) schedule.History {
 	defer client.Close()
 	readAt := time.Now()
 	read, err := schedule.ReadHistory(context.Background(), client, j.name)
-	if err != nil && readAt.UnixNano() < cl.stallEnd.Load() {
+	if err != nil && (readAt.UnixNano() < cl.stallEnd.Load() ||
+		cl.table != nil && cl.table.powerCut.Load()) {
 		time.Sleep(time.Second)
 		return cl.readHistory(j)
 	}

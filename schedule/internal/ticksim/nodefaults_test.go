@@ -10,7 +10,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
-// A nodeFaultInjector makes nodes fail, at most a minority at a time.
+// A nodeFaultInjector makes nodes fail, at most a minority at a time except in powerCut.
 type nodeFaultInjector struct {
 	*cluster
 	mu   sync.Mutex // guards rand
@@ -46,6 +46,10 @@ func (inj *nodeFaultInjector) run() {
 		case <-inj.over:
 			return
 		}
+		if inj.sourced && inj.rand.IntN(4) == 0 {
+			inj.powerCut()
+			continue
+		}
 		if inj.changing && inj.rand.IntN(2) == 0 {
 			inj.restartAll()
 			continue
@@ -63,19 +67,30 @@ func (inj *nodeFaultInjector) run() {
 	}
 }
 
-// restartAll is a rolling restart of nodes without persistence. Under a table, half of these
-// restarts keep the data, so that they excuse no missing report.
+// restartAll is a rolling restart of nodes without persistence.
 func (inj *nodeFaultInjector) restartAll() {
-	kind, event := restartsEmpty, "rolling restarts of empty nodes"
-	if inj.sourced && inj.rand.IntN(2) == 0 {
-		kind, event = restartsWithData, "rolling restarts of nodes with data"
-	}
-	inj.event(event)
+	inj.event("rolling restarts of empty nodes")
 	for _, i := range inj.rand.Perm(len(inj.nodes)) {
 		if !inj.isOver() {
-			inj.failAs(i, kind, between(inj.rand, time.Second, 5*time.Second))
+			inj.failAs(i, restartsEmpty, between(inj.rand, time.Second, 5*time.Second))
 		}
 	}
+}
+
+// powerCut restarts all nodes at once, with their data. Meanwhile the table gets a reminder that is
+// due immediately.
+func (inj *nodeFaultInjector) powerCut() {
+	inj.event("power cuts")
+	inj.table.powerCut.Store(true)
+	defer inj.table.powerCut.Store(false)
+	var all sync.WaitGroup
+	for i := range inj.nodes {
+		all.Go(func() { inj.failAs(i, restartsWithData, 30*time.Second) })
+	}
+	time.Sleep(5 * time.Second)
+	inj.table.put(row{jobConfig: jobConfig{name: outageRow, settings: randomSettings(inj.rand)},
+		times: times{once: time.Now().Truncate(time.Second).UTC()}}, "during a power cut")
+	all.Wait()
 }
 
 // The kinds of node faults.

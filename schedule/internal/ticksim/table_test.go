@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,7 +41,10 @@ func TestTable(t *testing.T) {
 }
 
 // rowNames lists the rows of the table. The first three have the intervals of changingJobs.
-var rowNames = []string{"often", "sometimes", "seldom", "reminder-1", "reminder-2"}
+var rowNames = []string{"often", "sometimes", "seldom", "reminder-1", "reminder-2", outageRow}
+
+// outageRow is the last row. Only a power cut edits it.
+const outageRow = "reminder-3"
 
 // kathmandu is 5:45 ahead of UTC, so it moves the ticks of most crontabs.
 var kathmandu, _ = time.LoadLocation("Asia/Kathmandu")
@@ -75,6 +79,8 @@ type table struct {
 	reload time.Duration // the interval of WithSource
 	slots  int           // of WithConcurrency; 0 for no limit
 	faults []fault       // when the table fails or is slow
+
+	powerCut atomic.Bool // the nodes are down, or do not vote yet
 
 	mu   sync.Mutex // guards the fields below, and the times of the rows
 	rows map[string][]*row
@@ -129,7 +135,7 @@ func (tb *table) runEdits() {
 				break
 			}
 		}
-		index := tb.rand.IntN(len(rowNames))
+		index := tb.rand.IntN(len(rowNames) - 1)
 		old := tb.current(rowNames[index])
 		if next := old.due(time.Now(), time.Now().Add(time.Minute)); len(next) > 0 {
 			tb.pause(time.Until(next[0]) + between(tb.rand, -25*time.Second, 5*time.Second))
@@ -180,8 +186,8 @@ func (tb *table) current(name string) *row {
 	return tb.rows[name][len(tb.rows[name])-1]
 }
 
-// store makes r the current version of its row, and sometimes calls Refresh.
-func (tb *table) store(r row, what string) {
+// put makes r the current version of its row.
+func (tb *table) put(r row, what string) *row {
 	tb.mu.Lock()
 	r.since, r.from, r.to, r.refreshed = time.Now(), time.Now(), time.Time{}, time.Time{}
 	if all := tb.rows[r.name]; len(all) > 0 {
@@ -198,6 +204,12 @@ func (tb *table) store(r row, what string) {
 	tb.mu.Unlock()
 	tb.counts.reason("edit: " + what)
 	tb.trace.Printf("table", "edit: %s: %v", what, &r)
+	return &r
+}
+
+// store calls put, and sometimes Refresh.
+func (tb *table) store(version row, what string) {
+	r := tb.put(version, what)
 	if p := tb.checker.liveProcess(); tb.rand.IntN(2) == 0 && p != nil {
 		err := schedule.Refresh(context.Background(), p.client)
 		if tb.trace.Printf(p.name, "has called Refresh: %v", err); err == nil {

@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	staleFor     = 10 * time.Second // how long an answer of the source may be used
-	actWithin    = 3 * time.Second  // for a healthy replica to load rows, or to claim a tick
-	sourceSettle = 15 * time.Second // for calls that began during a fault of the table
+	staleFor     = 10 * time.Second  // how long an answer of the source may be used
+	actWithin    = 3 * time.Second   // for a healthy replica to load rows, or to claim a tick
+	sourceSettle = 15 * time.Second  // for calls that began during a fault of the table
+	pacedFor     = 150 * time.Second // after slow loads, Refresh waits for ten times as long as one took
 )
 
 // modelOf returns the row's job as the checks need it: with the default Grace of WithConcurrency.
@@ -154,11 +155,15 @@ func (tb *table) check() []string {
 // checkLoaded checks that each healthy process received a version with its next load, or at once
 // after Refresh.
 func (l timeline) checkLoaded(r *row) {
+	paced := slices.ContainsFunc(l.table.faults, func(s fault) bool {
+		return (s.what == "is slow" || s.what == "hangs") &&
+			during([]fault{s}, r.refreshed.Add(-pacedFor), r.refreshed)
+	})
 	for _, p := range l.processes {
 		life := &registration{from: p.started, to: cmp.Or(r.to, l.start.Add(l.length)),
 			faults: sortedFaults(l.nodeFaults, l.outages, p.faults, l.table.obstacles(p, false))}
 		by, ok := l.healthyFor(life, r.from, l.table.reload+actWithin)
-		if soon, okSoon := l.healthyFor(life, r.refreshed, actWithin); okSoon &&
+		if soon, okSoon := l.healthyFor(life, r.refreshed, actWithin); okSoon && !paced &&
 			soon.Equal(r.refreshed.Add(actWithin)) {
 			by, ok = soon, true
 		}
