@@ -172,7 +172,20 @@ func TestPeriodRunsOnceWhateverItsOffset(t *testing.T) {
 		d.atMinute(7)
 		d.set("*/5 0 * * *", wide)
 		d.publish()
-	}, "01:23 06:23 21:23 26:23", ""}))
+	}, "01:23 06:23 21:23 26:23", ""},
+		story{"one node has only the result, and one loses its data", func(d *database) {
+			d.set("5 0 * * *")
+			d.publish()
+			d.atMinute(4.9)
+			d.nodes.Node(2).Stop()
+			d.nodes.Node(2).StartEmpty() // it does not vote yet, so it gets no commit
+			d.atMinute(6)
+			d.nodes.Node(0).Stop()
+			d.nodes.Node(0).StartEmpty()
+			d.atMinute(8)
+			d.set("5 0 * * *", wide)
+			d.publish()
+		}, "05:00", ""}))
 }
 
 func TestRowWithoutEvidenceIsRunOrReported(t *testing.T) {

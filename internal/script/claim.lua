@@ -28,6 +28,14 @@ local early = now / 1000 < tonumber(tick)
 -- offsetOf returns the offset, in seconds, in an owner token or a tick record; see OffsetSuffix.
 local function offsetOf(text) return tonumber(string.match(text, '%.s(%d+)%.c$') or 0) end
 
+-- recordAt returns the record of another tick. A result can stand in for it, because a commit may
+-- have reached only a bare majority, and a node that has restarted since counts as read.
+local function recordAt(hash, at)
+  local stored = call('HMGET', hash, string.format('t%.0f', at), string.format('e%.0f', at))
+  local fencing, owner = string.match(stored[2] or '', '^(%d+) %d+ %a+ %d+ %d+ ([^\n]+)')
+  return stored[1] or fencing and fencing .. ' run ' .. owner
+end
+
 -- periodRecord returns the newest record that the tick has with the offset of one of the schedules,
 -- which are given one on each line.
 local function periodRecord(hash, schedules, owner)
@@ -37,8 +45,7 @@ local function periodRecord(hash, schedules, owner)
     for n, unit in string.gmatch(string.match(line, ', plus (%w+)') or '', '(%d+)([hms])') do
       offset = offset + n * (unit == 'h' and 3600 or unit == 'm' and 60 or 1)
     end
-    local record = offset ~= ours
-      and call('HGET', hash, string.format('t%.0f', tick + (offset - ours) * 1000))
+    local record = offset ~= ours and recordAt(hash, tick + (offset - ours) * 1000)
     if record and (offsetOf(record) == offset or offsetOf(record) == 0) then
       local fencing = tonumber(string.match(record, '^%d+') or 0)
       if fencing > newest then found, newest = record, fencing end
