@@ -152,6 +152,12 @@ func TestTicksFollowTheRow(t *testing.T) {
 				j.When = gocron.OneTimeJob(gocron.OneTimeJobStartDateTimes(d.at(-second), d.at(minute)))
 			})
 		}, "[1]"},
+		{"a reminder is older than any record", func(d *database) {
+			d.stop(d.replicas)
+			d.remind(10, late)
+			d.sleepUntil(8 * 24 * time.Hour)
+			d.start()
+		}, "[]"},
 		{"a finished reminder stays for a month", func(d *database) {
 			d.change(func(j *Job) {
 				j.When, j.Options = gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(d.at(10*minute))), nil

@@ -134,7 +134,7 @@ var simMutants = []Mutant{
 		File:    "schedule/internal/recovery/row.go",
 		Old:     "t.Began.Add(time.Second)",
 		New:     "time.UnixMicro(int64(t.Token)).Add(time.Second)",
-		Package: "./schedule",
-		Run:     "^TestTicksFollowTheRow$",
+		Package: "./schedule/internal/recovery",
+		Run:     "^TestRowReachesBackWhateverTheTokenSays$",
 	},
 }
