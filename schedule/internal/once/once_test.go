@@ -183,6 +183,7 @@ func TestDeletedCheckpointRepeatsNothing(t *testing.T) {
 func TestNewSpreadKeepsEveryTick(t *testing.T) {
 	inBubble(t, func(s *service) {
 		var names []string
+		created := time.Now()
 		for i, spread := range []time.Duration{time.Second, 10 * time.Minute, time.Hour, time.Minute} {
 			check := func(_ context.Context, tick schedule.Tick) error {
 				if time.Since(tick.At) < spec.Offset(tick.Job, spread) {
@@ -197,6 +198,11 @@ func TestNewSpreadKeepsEveryTick(t *testing.T) {
 				job, row := fmt.Sprint("bill:", n), fmt.Sprint("report:", n)
 				s.define(s.added, job, every(10), check, schedule.WithSpread(spread))
 				s.define(s.rows, row, every(10), check, schedule.WithSpread(spread))
+				s.mu.Lock()
+				edited := s.rows[row]
+				edited.Since = created // a later Since drops owed ticks
+				s.rows[row] = edited
+				s.mu.Unlock()
 				names = append(names, job, row)
 			}
 			s.start(1) // beside the replicas with the earlier spreads
