@@ -18,7 +18,7 @@ func newExcuse(what, cites string) *excuse {
 // Why a tick did not run, or started late.
 var (
 	winnerFailed = newExcuse("not run: the winner failed after its commit",
-		"The replica that won the tick crashed or stalled after its commit.")
+		"The replica that took the tick crashed or stalled.")
 	nodesUnreachable = newExcuse("not run: no replica reached the nodes",
 		"Nodes that may have a record of the tick did not answer within Grace.")
 	partialCommit = newExcuse("not run: a partial commit, and nodes failing",
@@ -38,7 +38,7 @@ var (
 	metRequestLock = newExcuse("skipped: run lock of a request whose run had not started",
 		"A crashed run counts until its lock expires.")
 	waitedForStrayLock = newExcuse("late: it waited for the run lock of a faulty replica",
-		"a replica that fails before its commit can delay the tick until its run lock expires")
+		"a replica that fails while it takes a tick can delay that tick until its lock expires")
 	replacedWhileWaiting = newExcuse("skipped: it waited for a run until the next tick was due",
 		"Under `OverlapWait`, the next tick became due first")
 )
@@ -52,7 +52,7 @@ var (
 	jobGone = newExcuse("unreported: no replica had the job with this schedule for long enough",
 		"No replica has the job any more.")
 	rowLostTime = newExcuse("unreported: its row lost the time before a report was due",
-		"For a row, that includes unstarted ticks that its new times lack.")
+		"The row was deleted, or got a schedule that lacks the tick, before the tick started.")
 	rowUnknown = newExcuse("unreported: no replica knew the row in time, and Since does not cover it",
 		"No replica knew the row's times when the tick was due")
 	allDataGone = newExcuse("unreported: all nodes lost their data before the report",
@@ -92,5 +92,5 @@ var (
 	requestLost = newExcuse("a request was committed, but its replica failed before the run",
 		"A replica can crash after a request has succeeded and before the run starts.")
 	requestCutOff = newExcuse("a request was committed, but its replica missed a node's reply",
-		"if its replica is cut off between the commit and the run")
+		"if its replica is cut off between taking and starting it")
 )
