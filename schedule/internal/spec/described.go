@@ -17,7 +17,7 @@ import (
 var (
 	boundsPattern = regexp.MustCompile(
 		`(?s)^(.*?)(?:, plus (\w+))?(?:, from (\S+))?(?:, until (\S+))?$`)
-	zonePattern     = regexp.MustCompile(`^(.*), ([A-Za-z]\S*|local time .*)$`)
+	zonePattern     = regexp.MustCompile(`(?s)^(.*), ([A-Za-z]\S*|local time .*)$`)
 	intervalPattern = regexp.MustCompile(`^every (?:(\d+) )?(hour|minute|second)s?$`)
 	daysPattern     = regexp.MustCompile(`^every (?:(\d+) )?(day|week|month)s?(?: on (.+))? at (.+)$`)
 )
@@ -61,10 +61,11 @@ func (o Other) Shares(at time.Time) bool {
 func (s Spec) rebuild(text string, bounds Bounds) Spec {
 	var err error
 	zone := time.UTC
-	if parts := zonePattern.FindStringSubmatch(text); parts != nil {
-		if text, zone = parts[1], s.Location; parts[2] != describeZone(zone) {
-			zone, err = time.LoadLocation(parts[2])
-		}
+	if rest, ok := strings.CutSuffix(text, ", "+describeZone(s.Location)); ok {
+		text, zone = rest, s.Location // a fixed zone can have any name
+	} else if parts := zonePattern.FindStringSubmatch(text); parts != nil {
+		text = parts[1]
+		zone, err = namedZone(parts[2])
 	}
 	if when := describedJob(text, zone != time.UTC); when != nil && err == nil {
 		if other, err := New(when, zone, time.Unix(0, 0), bounds); err == nil {

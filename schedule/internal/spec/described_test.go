@@ -48,3 +48,17 @@ func TestDescriptionGivesBackItsTicks(t *testing.T) {
 		}
 	}
 }
+
+func TestEditWithinAZoneSharesTicksWhateverTheZoneIsCalled(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"", "EET", "+02:00", "Athens, Bucharest"} {
+		for _, text := range []string{"0 9 * * 1", "0 9 * * 1-5\r\n"} {
+			zone := time.FixedZone(name, 2*3600)
+			old, _ := New(gocron.CronJob(text, false), zone, dialectNow, Bounds{})
+			present, _ := New(gocron.CronJob("0 9 * * *", false), zone, dialectNow, Bounds{})
+			if at := old.NextTimes(dialectNow, 1)[0]; !present.Other(old.Description()).Shares(at) {
+				t.Errorf("%q does not share %v", old.Description(), at)
+			}
+		}
+	}
+}
