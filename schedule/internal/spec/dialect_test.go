@@ -101,6 +101,8 @@ func TestAmbiguousCrontabsKeepTheirDescriptionAndGetOneWarning(t *testing.T) {
 		"0 9 28-31 * *":   "",
 		"0 9 * * FRI#5":   "no fifth",
 		"0 9 8-14 * TUE":  "TUE#2",
+		"0 9 1 * MON":     "TUE#2",
+		"0 9 13 * FRI":    "not only on those that match both",
 		"0 9 L * MON-FRI": "LW",
 		"* 9 * * *":       "each minute",
 		"* */2 * * *":     "each minute",

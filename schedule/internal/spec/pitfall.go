@@ -32,9 +32,13 @@ const (
 		" FRIL the last Friday, and 1W and LW the first and last day from Monday to Friday"
 )
 
-// eitherDayPitfall finds "8-14 * TUE", which is often meant as the second Tuesday.
+// eitherDayPitfall finds "8-14 * TUE" and "2 * TUE", which are often meant as the second Tuesday.
 func eitherDayPitfall(p *pattern) string {
-	if p.eitherDay && (p.days.hasNeighbors() || len(p.dayRules) > 0 && p.weekdays != 0) {
+	if !p.eitherDay {
+		return ""
+	}
+	oneOfEach := len(p.days.values()) == 1 && len(p.weekdays.values()) == 1
+	if p.days.hasNeighbors() || oneOfEach || len(p.dayRules) > 0 && p.weekdays != 0 {
 		return runsOnEitherDay + ", not only on those that match both: " + eitherDayAdvice
 	}
 	return ""
