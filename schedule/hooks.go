@@ -159,7 +159,7 @@ func (h *hooks) task() error {
 	}
 }
 
-// A ticket is the gocron.Lock that job.Lock returns.
+// A ticket is the gocron.Lock that hooks.Lock returns.
 type ticket struct {
 	queue   <-chan *ticket // hooks.tickets
 	proceed chan bool      // see runner.start; capacity 1
