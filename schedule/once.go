@@ -7,8 +7,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/go-co-op/gocron/v2"
-
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
@@ -44,7 +42,7 @@ func WithExactlyOnce() JobOption {
 
 // delay returns how long after its scheduled time a tick with WithExactlyOnce is due.
 func (o jobOptions) delay(name string, sp spec.Spec) time.Duration {
-	if _, oneTime := sp.Schedule.(gocron.OneTimeJobSchedule); oneTime || !o.exactlyOnce {
+	if sp.IsOneTime() || !o.exactlyOnce {
 		return 0
 	}
 	return spec.Offset(name, o.spread)
