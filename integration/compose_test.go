@@ -25,7 +25,7 @@ type deployment struct {
 }
 
 // deploy builds and starts the example, on ports that the engine chooses. Everything that it
-// creates is removed when the test ends, or else by .ci/containers, which knows the project name.
+// creates is removed when the test ends, or else by .ci/with-engine, which knows the project name.
 func deploy(t *testing.T) *deployment {
 	image, err := findImage(t.Context())
 	if err != nil {

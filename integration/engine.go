@@ -35,7 +35,7 @@ var ErrNoEngine = errors.New("integration: no container engine is reachable; the
 // engine returns the container engine, or an error if there is none.
 var engine = sync.OnceValues(func() (*testcontainers.DockerProvider, error) {
 	// Disable Ryuk, the cleanup container of testcontainers, because it needs another image. The
-	// tests remove their own containers, and .ci/containers removes the rest.
+	// tests remove their own containers, and .ci/with-engine removes the rest.
 	setDefault("TESTCONTAINERS_RYUK_DISABLED", "true")
 	// Mapped ports are on 127.0.0.1. Without this setting testcontainers would dial the gateway of
 	// the bridge if the tests themselves run in a container.

@@ -25,7 +25,7 @@ import (
 // faultTimeout limits each fault operation, including the wait for the engine.
 const faultTimeout = time.Minute
 
-// Labels of each container: the test run, by which .ci/containers finds leftovers, and the node.
+// Labels of each container: the test run, by which .ci/with-engine finds leftovers, and the node.
 const (
 	runLabel  = "quorumlock.integration"
 	nodeLabel = "quorumlock.integration.node"

@@ -25,9 +25,9 @@
 // the lock has expired. Where that matters, pass the fencing token, [Lock.Token], to the resource
 // that the lock protects.
 //
-// A new or restarted node does not vote until MaxTTL after the first contact, 10 s by default. This
-// period is called the quarantine. While too few nodes vote, Lock waits and TryLock fails with
-// [ErrNoQuorum]. For tests, use package redlocktest, whose nodes vote immediately.
+// A new or restarted node does not vote until Config.MaxTTL after the first contact, 10 s by
+// default. This period is called the quarantine. While too few nodes vote, Lock waits and TryLock
+// fails with [ErrNoQuorum]. For tests, use package redlocktest, whose nodes vote immediately.
 //
 // All clients must list the same nodes. To change them while clients run, set Joining in the
 // [Config]. The examples of Config show that, and how to connect to a Redis Cluster.

@@ -180,10 +180,10 @@ func (c *Client) ClockOffset() time.Duration {
 	return offset
 }
 
-// Admit ends the quarantine of nodes, so that they vote immediately instead of after MaxTTL. It is
-// for an operator who knows that the nodes are new, or cannot have lost a lock that is still held.
-// Do not call it in startup code: if a node has lost such a lock, a second client can then acquire
-// it. Fencing tokens keep increasing in either case.
+// Admit ends the quarantine of nodes, so that they vote immediately instead of after Config.MaxTTL.
+// It is for an operator who knows that the nodes are new, or cannot have lost a lock that is still
+// held. Do not call it in startup code: if a node has lost such a lock, a second client can then
+// acquire it. Fencing tokens keep increasing in either case.
 //
 // Name the nodes as in Config.Addrs, or as errors show them. Without names, Admit admits all nodes
 // except those in Config.Joining, which cannot be admitted.

@@ -40,8 +40,7 @@ type NodeList struct {
 // it calls Lists. A client that finds an unsafe list logs an error once a minute, and reports it in
 // NodeStatus.Warnings. It keeps granting locks.
 //
-// Lists does not see clients that share no node with this one, clients of earlier versions, and
-// clients with DisableRestartGuard.
+// Lists does not see clients that share no node with this one, or that have DisableRestartGuard.
 //
 // Lists blocks for at most twice NodeTimeout, or until ctx ends. If less than a majority answered,
 // it returns the lists on those nodes and an error that matches ErrNoQuorum, and also the error of

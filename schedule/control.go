@@ -21,13 +21,14 @@ import (
 // No tick starts that is due after Pause has returned and before Resume is called. Such ticks have
 // FatePaused, and are neither reported as missed nor caught up. Catch-up runs and further attempts
 // of earlier ticks wait for Resume. A run in progress continues; see Cancel. Trigger, Rerun and
-// RunNow still work.
+// RunNow still work. With [WithExactlyOnce], a pause only delays the ticks: all of them run after
+// Resume.
 //
 // A Scheduler and a bound Locker obey the pause, and restore it on nodes that lose their data. An
-// unbound Locker, an Elector and earlier versions of this library ignore it. The pause is lost
-// after 30 days without any replica, or if the nodes lose their data and no replica that has read
-// the pause is still running when they return. Pause logs a warning if no node has an append-only
-// file, which prevents that. A paused job stays listed and does not retire until a day after Resume.
+// unbound Locker and an Elector ignore it. The pause is lost after 30 days without any replica, or
+// if the nodes lose their data and no replica that has read the pause is still running when they
+// return. Pause logs a warning if no node has an append-only file, which prevents that. A paused
+// job stays listed and does not retire until a day after Resume.
 //
 // Pause blocks for four round trips to the nodes, or until ctx ends. The error matches one of:
 //

@@ -15,6 +15,9 @@
 // lists the assumptions and exceptions, such as a restart that a server hides. A tick runs once if
 // one replica and a majority of the nodes are healthy when it is due.
 //
+// A job that writes to your SQL database can instead commit each tick exactly once, so that faults
+// only delay it; see [WithExactlyOnce] and docs/exactly-once.md.
+//
 // All replicas need the same job names, schedules and options. Add rejects schedules that would
 // fire at different times on different replicas. Intervals and @every count from the Unix epoch,
 // not from the start of a replica. Every second day, week or month counts from [WithStartAt].

@@ -22,7 +22,7 @@ import (
 // DropCatchUp returns the dropped ticks, oldest first, or none if no tick waits. It blocks until a
 // replica has closed them, for at most 20 s or three quarters of the time that ctx has left. After
 // that its error matches context.DeadlineExceeded, and the next replica that has the job drops the
-// ticks, unless a replica of an earlier version runs them first. Otherwise it fails like Pause.
+// ticks. Otherwise it fails like Pause.
 func DropCatchUp(ctx context.Context, c *redlock.Client, job string) (dropped []Tick, err error) {
 	err = act(ctx, c, "drop the catch-up of", job, func(a *action) error {
 		waiting := a.history.Waiting

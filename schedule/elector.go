@@ -35,8 +35,8 @@ const DefaultGuard = 500 * time.Millisecond
 //
 // A tick does not run if it is due while there is no leader. That lasts for two round trips after
 // Resign or Close, and until the lease expires after a leader dies. A new leader also skips any
-// tick within WithGuard of the previous leader's last tick, of any job. A Scheduler would run all
-// of these ticks.
+// tick within WithGuard of the previous leader's last tick, of any job. These ticks are not
+// reported as missed. A Scheduler would run all of them.
 type Elector struct {
 	access    bridge.Access
 	name      string // of the election
@@ -66,7 +66,8 @@ func WithLeaseTTL(ttl time.Duration) ElectorOption {
 
 // WithGuard sets how long after a leader's last tick the next leader runs none. The default is
 // 500 ms. The value must be more than the clock skew between replicas plus the delay of timers. It
-// must be less than the shortest time between any two ticks, including ticks of different jobs.
+// must be less than the shortest time between any two ticks, including ticks of different jobs. It
+// is unrelated to the restart guard of package redlock.
 func WithGuard(d time.Duration) ElectorOption {
 	return func(e *Elector) { e.guard = d }
 }

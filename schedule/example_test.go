@@ -11,6 +11,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
 )
 
 // This example starts two replicas with the same job. In production, each replica is a separate
@@ -74,7 +75,7 @@ func ExampleLocker_Bind() {
 }
 
 // With an Elector, one replica runs all jobs of your own gocron scheduler.
-func ExampleElector_AsLocker() {
+func ExampleElector() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()
 	client := exampleClient(nodes, "web-1")
@@ -82,7 +83,7 @@ func ExampleElector_AsLocker() {
 		schedule.WithGuard(50*time.Millisecond)) // less than the time between two ticks
 	panicOnError(err)
 	defer elector.Close()
-	s, err := gocron.NewScheduler(gocron.WithDistributedLocker(elector.AsLocker()))
+	s, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
 	panicOnError(err)
 	defer func() { _ = s.Shutdown() }()
 
@@ -97,6 +98,67 @@ func ExampleElector_AsLocker() {
 
 	// Output:
 	// the job ran on the leader
+}
+
+// A source turns rows into jobs. A map stands in for the table here; docs/database.md has the SQL.
+func ExampleWithSource() {
+	nodes := redlocktest.Start(nil, 3)
+	defer nodes.Close()
+	table := map[string]string{"acme": "@every 1s", "globex": "0 9 * * MON"}
+	sent, done := context.WithCancel(context.Background())
+	defer done()
+
+	// A source may ignore the names, and always return all rows.
+	source := func(context.Context, ...string) (jobs []schedule.Job, err error) {
+		for customer, crontab := range table {
+			jobs = append(jobs, schedule.Job{
+				Name: "report:" + customer, When: gocron.CronJob(crontab, false),
+				Run:     func(context.Context, schedule.Tick) error { done(); return nil },
+				Options: []schedule.JobOption{schedule.WithCatchUp(1, 12*time.Hour)},
+			})
+		}
+		return jobs, nil
+	}
+	s, err := schedule.New(exampleClient(nodes, "web-1"), schedule.WithSource(source, 20*time.Second))
+	panicOnError(err)
+	s.Start()
+	defer s.Shutdown(context.Background())
+	<-sent.Done()
+	fmt.Println("a report was sent")
+
+	// Output:
+	// a report was sent
+}
+
+// Each tick bills the time since the previous one. In production, the store comes from package
+// sqlcheckpoint, and the job writes through sqlcheckpoint.Tx(ctx) instead of calling OnCommit.
+func ExampleWithExactlyOnce() {
+	nodes := redlocktest.Start(nil, 3)
+	defer nodes.Close()
+	invoices := make(chan schedule.Tick, 2)
+	bill := func(ctx context.Context, tick schedule.Tick) error {
+		return checkpointtest.OnCommit(ctx, func() {
+			select {
+			case invoices <- tick:
+			default: // the example needs only the first two
+			}
+		})
+	}
+	store := checkpointtest.New()
+	s, err := schedule.New(exampleClient(nodes, "web-1"), schedule.WithCheckpoints(store))
+	panicOnError(err)
+	_, err = s.Add("bill", gocron.DurationJob(200*time.Millisecond), bill, schedule.WithExactlyOnce())
+	panicOnError(err)
+	s.Start()
+	defer s.Shutdown(context.Background())
+
+	first, second := <-invoices, <-invoices
+	fmt.Println("gap between the invoices:", second.Previous.Sub(first.At))
+	fmt.Println("the second covers", second.At.Sub(second.Previous))
+
+	// Output:
+	// gap between the invoices: 0s
+	// the second covers 200ms
 }
 
 // Each option covers one way in which a nightly job can fail. Retries and attempts repeat work, so

@@ -36,9 +36,9 @@ type PauseRecord struct {
 	By     string    // Identity of the client that called Pause
 	Reason string
 
-	// IgnoredBy is the Identity of a replica that has recently run the job with an earlier version
-	// of this library, or empty if the history shows none. Such a replica ignores the pause and
-	// runs the ticks that it wins, so upgrade it. ReadJobs checks only the job's newest tick.
+	// IgnoredBy is the Identity of a replica that has recently run the job and does not support
+	// pauses, or empty if the history shows none. Such a replica runs the ticks that it wins, so
+	// upgrade it; see CHANGELOG.md. ReadJobs checks only the job's newest tick.
 	IgnoredBy string
 }
 
@@ -86,6 +86,10 @@ func (r TickRecord) String() string {
 
 // Fate is the status of a tick, as far as the nodes know it.
 //
+// A tick is FateLost if its replica died or stalled, and no attempt is left. A tick that never
+// started is lost too if most nodes have restarted since it was due, because they cannot rule out a
+// run.
+//
 // If a run ends while its replica is cut off from all nodes, the replica resends the result for a
 // minute, or with WithAttempts until Shutdown. If no node has received it by then, the tick stays
 // FateLost although its work may be done.
@@ -100,8 +104,8 @@ const (
 	FateDone                // its run succeeded
 	FateFailed              // its run returned an error, panicked, or lost its lock
 	FateSkipped             // not run, because the previous run was still in progress
-	FateMissed              // no replica ran it
-	FateLost                // its replica died or stalled during the run, and no attempt is left
+	FateMissed              // no replica ran it; from Why, also a time that was never due
+	FateLost                // it may have run fully, partly or not at all; see ErrTickLost
 	FatePaused              // not run, because the job was paused
 )
 
@@ -121,11 +125,8 @@ func (f Fate) String() string { return ledger.Status(f).String() }
 // errors match redlock.ErrInvalid, redlock.ErrClosed, or the error of ctx.
 //
 // A run under a bound Locker is FateTaken, with Began and Took but without its error, because
-// gocron does not pass results to lockers. A run is FateTaken without Began and Took if:
-//
-//   - the job has WithHistory(0);
-//   - the job has OverlapAllow, and the run has no result; or
-//   - the replica ran an older version of this library.
+// gocron does not pass results to lockers. A run is FateTaken without Began and Took if the job has
+// WithHistory(0), or has OverlapAllow and the run has no result.
 func ReadHistory(ctx context.Context, c *redlock.Client, job string) (History, error) {
 	return readTicks(ctx, c, "read history", job, maxHistory)
 }

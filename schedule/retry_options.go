@@ -18,11 +18,13 @@ func WithTimeout(d time.Duration) JobOption {
 	})
 }
 
-// WithRetry calls the job's function again after it returns an error, at most retries times. The
-// first wait is backoff, and each further wait is twice as long, up to an hour. retries must be
-// from 0 to 100; the default is 0. backoff must be positive and at most an hour.
+// WithRetry calls the job's function again after it returns an error, at most retries times, so 3
+// allows four calls. The first wait is backoff, and each further wait is twice as long, up to an
+// hour. retries must be from 0 to 100; the default is 0. backoff must be positive and at most an
+// hour.
 //
-// There is no retry after a panic, a [Permanent] error, [Cancel], or the loss of the run lock.
+// There is no retry after a panic, a [Permanent] error, [Cancel], or the loss of the run lock. To
+// survive a crash, use [WithAttempts].
 //
 // All calls belong to one run on one replica, and differ only in Tick.Retry. They share the fencing
 // token, the run lock, the entry in the history, and the calls of Observer.Started and Ended. So

@@ -24,17 +24,21 @@ type Job struct {
 	Run     func(context.Context, Tick) error
 	Options []JobOption
 
-	// Since is when the job got these times: when it was created, rescheduled or enabled. Ticks from
-	// then on are run, caught up or reported, even if no replica knew the row when they were due.
-	// An earlier tick counts only if the row's previous times had it too. If Since is zero, ticks
-	// count as they do for Add: a row that comes back with the same times has missed the ticks in
+	// Since is when the job got its schedule: when it was created, rescheduled or enabled. Ticks from
+	// then on are run, caught up or reported, even if no replica knew the row when they were due. An
+	// earlier tick counts only if the row's previous schedule had it too. If Since is zero, ticks
+	// count as they do for Add: a row that comes back with the same schedule has missed the ticks in
 	// between. A one-time job ignores Since.
 	//
 	// Ticks count at most six days back, and not from before the first use of WithSource on these
-	// nodes. If the times change and Since does not, as when a deploy adds WithSpread, they count as
-	// for Add. A column that changes with every edit works too, but a replica that starts after the
-	// edit can then drop ticks that have not started. If a job gets earlier times back, the ticks
-	// in between may count when Since is zero, or on a replica that has not noticed the change.
+	// nodes. If the schedule changes and Since does not, as when a deploy adds WithSpread, they count
+	// as for Add.
+	//
+	// Do not use a column that changes with every edit, such as updated_at: a replica that starts
+	// after an edit could drop a tick that is due but has not started.
+	//
+	// If a row goes from schedule A to B and back to A, the ticks of A during B may be caught up or
+	// reported. That happens if Since is zero, or on a replica that has not noticed the change.
 	Since time.Time
 }
 
@@ -52,8 +56,8 @@ type Job struct {
 type Source func(ctx context.Context, names ...string) ([]Job, error)
 
 // Refresh makes all replicas load their [Source] now. Call it after you have committed a new or
-// changed row. Without it, new times take effect at the next load. It needs only a client, not a
-// Scheduler.
+// changed row. Without it, a new schedule takes effect at the next load. It needs only a client,
+// not a Scheduler.
 //
 // The loads start within about a second, or within ten if the nodes' ACL forbids Pub/Sub. Frequent
 // calls share loads: after a few, the pause between loads grows to 5 s, or to ten times as long as

@@ -3,6 +3,7 @@ package guides
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"log"
 	"testing"
 	"testing/synctest"
@@ -15,54 +16,79 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// This function is only compiled. The rest of the page's code is in integration/reports, which has
-// an SQL driver.
-func _(db *sql.DB, client *redlock.Client, sendReport func(context.Context, string) error) {
-	source := func(ctx context.Context, _ ...string) (jobs []schedule.Job, err error) {
-		rows, err := db.QueryContext(ctx, `SELECT id, crontab, zone, since FROM reports`)
-		if err != nil {
-			return nil, err
-		}
-		defer rows.Close()
-		for rows.Next() {
-			var id, crontab, zoneName string
-			var since time.Time
-			if err := rows.Scan(&id, &crontab, &zoneName, &since); err != nil {
-				return nil, err
-			}
-			zone, _ := time.LoadLocation(zoneName) // a nil zone makes only this job invalid
-			jobs = append(jobs, schedule.Job{
-				Name: "report:" + id, When: gocron.CronJob(crontab, false), Since: since,
-				Run:     func(ctx context.Context, _ schedule.Tick) error { return sendReport(ctx, id) },
-				Options: []schedule.JobOption{schedule.WithZone(zone)},
-			})
-		}
-		return jobs, rows.Err()
-	}
-	scheduler, err := schedule.New(client, schedule.WithSource(source, 20*time.Second))
+// The page's programs are integration/customers and integration/reminders.
+
+func reschedule(ctx context.Context, db *sql.DB, client *redlock.Client, job, when string) error {
+	_, err := db.ExecContext(ctx,
+		`UPDATE reports SET crontab = $2, since = now() WHERE job = $1 AND crontab <> $2`, job, when)
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
-	scheduler.Start()
+	if err := schedule.Refresh(ctx, client); err != nil {
+		log.Print("the change takes effect at the next load: ", err)
+	}
+	return nil
+}
+
+var _ = reschedule // never run, because the module has no SQL driver
+
+// checkInput returns how the input is understood, or a problem to show to the customer.
+func checkInput(scheduler *schedule.Scheduler, name, crontab, zoneName string,
+) (result schedule.CheckResult, problem string, err error) {
+	zone, err := time.LoadLocation(zoneName)
+	if err != nil {
+		return result, "unknown time zone", nil
+	}
+	result, err = scheduler.Check(schedule.Job{Name: name, When: gocron.CronJob(crontab, false),
+		Options: []schedule.JobOption{schedule.WithZone(zone)}}, 5)
+	if input, ok := errors.AsType[*schedule.InputError](err); ok {
+		return result, input.Reason, nil
+	}
+	for i := 1; i < len(result.Next); i++ {
+		if result.Next[i].Sub(result.Next[i-1]) < time.Minute { // as with "@every 1s"
+			return result, "reports must be at least a minute apart", nil
+		}
+	}
+	return result, "", err // any other error is a mistake in your program
+}
+
+func TestACustomersMistakesAreNotErrors(t *testing.T) {
+	t.Parallel()
+	scheduler := newScheduler(t)
+	for _, c := range []struct {
+		crontab, zone    string
+		problem, warning bool
+	}{
+		{"0 9 * * MON", "UTC", false, false},
+		{"*/90 * * * *", "UTC", false, true},
+		{"0 25 * * *", "UTC", true, false},
+		{"@every 1s", "UTC", true, false},
+		{"0 9 * * *", "Mars", true, false},
+		{"0 9 * * *", "Local", true, false},
+	} {
+		result, problem, err := checkInput(scheduler, "report:1", c.crontab, c.zone)
+		if err != nil || (problem != "") != c.problem || (len(result.Warnings) > 0) != c.warning {
+			t.Errorf("%+v: got %+v, problem %q, error %v", c, result, problem, err)
+		}
+	}
 }
 
 func TestAJobFromASourceRuns(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		client := newClient(t, redlocktest.Start(t, 1))
-		ticks := make(chan time.Time, 1)
+		client, err := redlocktest.Start(t, 1).Client(redlock.Config{})
+		check(t, err)
+		ticks := make(chan time.Time, 10)
 		job := schedule.Job{Name: "report:1", When: gocron.CronJob("5 0 * * *", false),
 			Run: func(_ context.Context, tick schedule.Tick) error { ticks <- tick.At; return nil }}
-
 		source := func(context.Context, ...string) ([]schedule.Job, error) {
 			return []schedule.Job{job}, nil
 		}
 		scheduler, err := schedule.New(client, schedule.WithSource(source, time.Minute))
-		must(t, err)
+		check(t, err)
 		scheduler.Start()
 		defer scheduler.Shutdown(t.Context())
-		time.Sleep(10 * time.Minute) // virtual time, from midnight UTC
 
+		time.Sleep(10 * time.Minute) // virtual time, from midnight UTC
 		if len(ticks) != 1 {
 			t.Errorf("got %d runs, want 1", len(ticks))
 		}

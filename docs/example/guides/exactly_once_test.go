@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
@@ -23,22 +24,21 @@ func _(request *http.Request, tick schedule.Tick, customerID string) {
 }
 
 func TestAnOutageOfTheDatabaseOnlyDelaysTicks(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		client := newClient(t, redlocktest.Start(t, 1))
-
+		client, err := redlocktest.Start(t, 1).Client(redlock.Config{})
+		check(t, err)
 		var invoices atomic.Int32
 		bill := func(ctx context.Context, _ schedule.Tick) error {
 			return checkpointtest.OnCommit(ctx, func() { invoices.Add(1) })
 		}
 		store := checkpointtest.New()
 		scheduler, err := schedule.New(client, schedule.WithCheckpoints(store))
-
-		must(t, err)
+		check(t, err)
 		_, err = scheduler.Add("bill", gocron.DurationJob(time.Minute), bill, schedule.WithExactlyOnce())
-		must(t, err)
+		check(t, err)
 		scheduler.Start()
 		defer scheduler.Shutdown(t.Context())
+
 		time.Sleep(30 * time.Second)
 		store.Fail(errors.New("the database is down"))
 		time.Sleep(3 * time.Minute)

@@ -15,19 +15,11 @@ func buildReport(ctx context.Context) error { return ctx.Err() }
 
 func report(ctx context.Context, _ schedule.Tick) error { return buildReport(ctx) }
 
-// must fails the test if err is not nil.
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // newClient returns a client of the in-memory nodes, with the default configuration.
 func newClient(t *testing.T, nodes *redlocktest.Quorum) *redlock.Client {
 	t.Helper()
 	client, err := nodes.Client(redlock.Config{})
-	must(t, err)
+	check(t, err)
 	return client
 }
 
@@ -35,7 +27,7 @@ func newClient(t *testing.T, nodes *redlocktest.Quorum) *redlock.Client {
 func newScheduler(t *testing.T) *schedule.Scheduler {
 	t.Helper()
 	scheduler, err := schedule.New(newClient(t, redlocktest.Start(t, 3)))
-	must(t, err)
-	t.Cleanup(func() { must(t, scheduler.Shutdown(context.Background())) })
+	check(t, err)
+	t.Cleanup(func() { check(t, scheduler.Shutdown(context.Background())) })
 	return scheduler
 }

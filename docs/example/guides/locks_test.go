@@ -142,12 +142,12 @@ func TestCallsOnAFreeAndOnAHeldLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, nodes := t.Context(), redlocktest.Start(t, 3)
 		client := newClient(t, nodes)
-		must(t, reportUnderLock(ctx, client))
-		must(t, reportUnlessBusy(ctx, client))
+		check(t, reportUnderLock(ctx, client))
+		check(t, reportUnlessBusy(ctx, client))
 
 		_, err := newClient(t, nodes).Lock(ctx, "report")
-		must(t, err)
-		must(t, reportUnlessBusy(ctx, client))
+		check(t, err)
+		check(t, reportUnlessBusy(ctx, client))
 	})
 }
 

@@ -1,24 +1,36 @@
 package guides
 
 import (
+	"log"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 
+	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
 // isOperator is a placeholder for the application's own authorization.
 func isOperator(*http.Request) bool { return false }
 
-func TestTheHandlersAnswer(t *testing.T) {
-	t.Parallel()
-	scheduler, mux := newScheduler(t), http.NewServeMux()
-	scheduler.Start()
+// This function is only compiled, because its port is fixed.
+func _(scheduler *schedule.Scheduler) {
+	go func() { log.Fatal(http.ListenAndServe("127.0.0.1:8080", routes(scheduler))) }()
+}
 
+func routes(scheduler *schedule.Scheduler) *http.ServeMux {
+	mux := http.NewServeMux()
 	mux.Handle("/jobs/", http.StripPrefix("/jobs", status.Page(scheduler)))
 	mux.Handle("/metrics", status.Metrics(scheduler))
 	mux.Handle("/healthz", status.Health(scheduler))
+	return mux
+}
+
+func TestTheHandlersAnswer(t *testing.T) {
+	t.Parallel()
+	scheduler := newScheduler(t)
+	scheduler.Start()
+	mux := routes(scheduler)
 
 	page := status.Page(scheduler, status.WithControls(func(r *http.Request, action, job string) bool {
 		return isOperator(r)

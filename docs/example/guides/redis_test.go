@@ -10,7 +10,7 @@ import (
 var _, _ = connectThroughSentinel, connectToMember
 
 func connectThroughSentinel() (*redlock.Client, error) {
-	client, err := redlock.New(redlock.Config{Clients: []*redis.Client{
+	client, err := redlock.New(redlock.Config{Redis: []redis.UniversalClient{
 		redis.NewFailoverClient(&redis.FailoverOptions{
 			MasterName:    "mymaster",
 			SentinelAddrs: []string{"s1:26379", "s2:26379", "s3:26379"},

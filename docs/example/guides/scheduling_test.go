@@ -1,6 +1,7 @@
 package guides
 
 import (
+	"log"
 	"testing"
 	"time"
 
@@ -13,11 +14,18 @@ import (
 
 func TestTheOptionsAreAccepted(t *testing.T) {
 	t.Parallel()
-	scheduler := newScheduler(t)
-	_, err := scheduler.Add("report", gocron.CronJob("0 3 * * *", false), report,
+	client, sendInvoices := newClient(t, redlocktest.Start(t, 1)), report
+	scheduler, err := schedule.New(client, schedule.WithObserver(&schedule.Observer{
+		Missed: func(e schedule.TickEvent) {
+			log.Printf("%s at %s, and %d earlier ticks: %v", e.Tick.Job, e.Tick.At, e.Earlier, e.Err)
+		},
+	}))
+	check(t, err)
+	defer scheduler.Shutdown(t.Context())
+	_, err = scheduler.Add("invoices", gocron.CronJob("0 3 * * *", false), sendInvoices,
 		schedule.WithTimeout(10*time.Minute), // for each call
-		schedule.WithRetry(3, time.Minute))   // after 1, 2 and 4 minutes
-	must(t, err)
+		schedule.WithRetry(3, time.Minute))   // three more calls, after 1, 2 and 4 minutes
+	check(t, err)
 }
 
 func withLocker(client *redlock.Client) (gocron.Scheduler, error) {
@@ -38,8 +46,8 @@ func withLocker(client *redlock.Client) (gocron.Scheduler, error) {
 func TestWithLocker(t *testing.T) {
 	t.Parallel()
 	scheduler, err := withLocker(newClient(t, redlocktest.Start(t, 3)))
-	must(t, err)
-	must(t, scheduler.Shutdown())
+	check(t, err)
+	check(t, scheduler.Shutdown())
 }
 
 func withElector(client *redlock.Client) (gocron.Scheduler, *schedule.Elector, error) {
@@ -54,7 +62,20 @@ func withElector(client *redlock.Client) (gocron.Scheduler, *schedule.Elector, e
 func TestWithElector(t *testing.T) {
 	t.Parallel()
 	scheduler, elector, err := withElector(newClient(t, redlocktest.Start(t, 3)))
-	must(t, err)
-	must(t, scheduler.Shutdown())
-	must(t, elector.Close())
+	check(t, err)
+	check(t, scheduler.Shutdown())
+	check(t, elector.Close())
+}
+
+func TestTheRewrittenCrontabsCauseNoWarning(t *testing.T) {
+	t.Parallel()
+	scheduler := newScheduler(t)
+	for _, crontab := range []string{
+		"0 12 * * *", "0 3 * * MON-FRI", "0 3 * * MON,THU,SUN", "0 3 * * MON#1", "0 3 * * SUN#1",
+	} {
+		got, err := scheduler.Check(schedule.Job{Name: "job", When: gocron.CronJob(crontab, false)}, 1)
+		if err != nil || len(got.Warnings) > 0 {
+			t.Errorf("%s: got warnings %q, error %v", crontab, got.Warnings, err)
+		}
+	}
 }

@@ -20,9 +20,9 @@ func twoClients(t *testing.T) (clients []*redlock.Client) {
 	for range 2 {
 		client, err := redlock.New(redlock.Config{Addrs: nodes.Addrs(), TTL: 2 * time.Minute,
 			NodeTimeout: 30 * time.Second, Logger: slog.New(slog.DiscardHandler)})
-		must(t, err)
-		t.Cleanup(func() { must(t, client.Close()) })
-		must(t, client.Admit(t.Context()))
+		check(t, err)
+		t.Cleanup(func() { check(t, client.Close()) })
+		check(t, client.Admit(t.Context()))
 		clients = append(clients, client)
 	}
 	return clients
@@ -32,13 +32,13 @@ func TestSmokeALockOnThreeServersHasOneHolder(t *testing.T) {
 	t.Parallel()
 	clients := twoClients(t)
 	first, err := clients[0].Lock(t.Context(), "report")
-	must(t, err)
+	check(t, err)
 	if _, err := clients[1].TryLock(t.Context(), "report"); !errors.Is(err, redlock.ErrHeld) {
 		t.Fatalf("got %v, want ErrHeld", err)
 	}
-	must(t, first.Unlock(t.Context()))
+	check(t, first.Unlock(t.Context()))
 	second, err := clients[1].Lock(t.Context(), "report")
-	must(t, err)
+	check(t, err)
 	if second.Token() <= first.Token() {
 		t.Errorf("got token %d after %d, want a larger one", second.Token(), first.Token())
 	}
@@ -51,10 +51,10 @@ func TestSmokeATickOnThreeServersRunsOnOneReplica(t *testing.T) {
 	for _, client := range twoClients(t) {
 		scheduler, err := schedule.New(client,
 			schedule.WithObserver(&schedule.Observer{Started: send, Skipped: send}))
-		must(t, err)
-		t.Cleanup(func() { must(t, scheduler.Shutdown(context.Background())) })
+		check(t, err)
+		t.Cleanup(func() { check(t, scheduler.Shutdown(context.Background())) })
 		_, err = scheduler.Add("report", gocron.DurationJob(2*time.Second), report)
-		must(t, err)
+		check(t, err)
 		scheduler.Start()
 	}
 	ran, refused := map[time.Time]bool{}, map[time.Time]bool{}

@@ -14,18 +14,25 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // startReplica starts one replica of the service. The replica stops when the test ends.
 func startReplica(t *testing.T, nodes *redlocktest.Quorum, name string,
 	run func(context.Context, schedule.Tick) error, opts ...schedule.JobOption,
 ) *redlock.Client {
 	client, err := nodes.Client(redlock.Config{Identity: name})
-	must(t, err)
+	check(t, err)
 	scheduler, err := schedule.New(client)
-	must(t, err)
+	check(t, err)
 	_, err = scheduler.Add("report", gocron.CronJob("0 3 * * *", false), run, opts...)
-	must(t, err)
+	check(t, err)
 	scheduler.Start()
-	t.Cleanup(func() { must(t, scheduler.Shutdown(context.Background())) })
+	t.Cleanup(func() { check(t, scheduler.Shutdown(context.Background())) })
 	return client
 }
 
@@ -44,6 +51,53 @@ func TestThreeReplicasRunTheTickOnce(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		if got := runs.Load(); got != 1 {
 			t.Errorf("got %d runs, want 1", got)
+		}
+	})
+}
+
+func TestAnotherReplicaFinishesTheTickAfterACrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(2*time.Hour + 59*time.Minute)
+		at, nodes := time.Now().Add(time.Minute), redlocktest.Start(t, 3)
+		run := func(ctx context.Context, tick schedule.Tick) error {
+			if tick.Attempt == 1 {
+				<-ctx.Done() // still at work when the replica crashes
+			}
+			return ctx.Err()
+		}
+		first := startReplica(t, nodes, "web-1", run, schedule.WithAttempts(2))
+		time.Sleep(2 * time.Minute)
+		second := startReplica(t, nodes, "web-2", run, schedule.WithAttempts(2))
+		for _, node := range nodes.Nodes() {
+			node.Cut(first)
+		}
+
+		time.Sleep(time.Minute)
+		got, err := schedule.Why(t.Context(), second, "report", at)
+		check(t, err)
+		if got.Fate != schedule.FateDone || got.Replica != "web-2" {
+			t.Errorf("got %v, want done on web-2", got)
+		}
+	})
+}
+
+func TestATickIsCaughtUpAfterAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(2*time.Hour + 58*time.Minute)
+		nodes := redlocktest.Start(t, 1)
+		ticks := make(chan schedule.Tick, 10)
+		startReplica(t, nodes, "web-1", func(_ context.Context, tick schedule.Tick) error {
+			ticks <- tick
+			return nil
+		}, schedule.WithCatchUp(1, time.Hour))
+		time.Sleep(time.Minute)
+		nodes.Node(0).Cut() // from 02:59 to 03:04
+		time.Sleep(5 * time.Minute)
+		nodes.Node(0).Heal()
+
+		time.Sleep(3 * time.Minute)
+		if n := len(ticks); n != 1 || !(<-ticks).Missed {
+			t.Errorf("got %d runs, want only a catch-up run", n)
 		}
 	})
 }
