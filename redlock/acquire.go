@@ -168,6 +168,17 @@ func (c *Client) isStarting() bool {
 	return c.cfg.maxNodeTimeout > c.cfg.NodeTimeout && time.Since(c.created) < c.cfg.maxNodeTimeout
 }
 
+// knowsDistance reports whether any node has answered, which shows its round-trip time.
+func (c *Client) knowsDistance() bool {
+	for i := range c.engine.Nodes() {
+		node, ok := c.engine.Node(i).(interface{ RoundTrip() time.Duration })
+		if !ok || node.RoundTrip() > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // blockerWatch returns the watch for the attempts of one call, or nil if no node is joining.
 func (c *Client) blockerWatch(w *waiter) *quorum.BlockerWatch {
 	switch {
@@ -185,7 +196,8 @@ func (c *Client) blockerWatch(w *waiter) *quorum.BlockerWatch {
 // before the deadline. The usual cause is a dead or unfinished connection, which is quickly
 // replaced. It does not wait for nodes that are known to be failing.
 //
-// It returns the deadline, which moves if the nodes turn out to be distant.
+// It returns the deadline, which moves if the nodes turn out to be distant, or if a new client
+// cannot know that yet.
 func (c *Client) awaitRecovery(
 	ctx context.Context, o lockOptions, calledAt, deadline time.Time,
 ) (_ time.Time, recovered bool) {
@@ -194,6 +206,10 @@ func (c *Client) awaitRecovery(
 		recovered = c.engine.AwaitQuorum(limited, minPause/2, c.closing)
 		cancel()
 		later := calledAt.Add(c.tryTimeout(o))
+		limit := c.created.Add(min(c.cfg.maxNodeTimeout, o.ttl/2))
+		if limit.After(later) && !c.knowsDistance() {
+			later = limit
+		}
 		if moved = later.After(deadline); moved {
 			deadline = later
 		}

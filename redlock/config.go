@@ -122,8 +122,9 @@ type Config struct {
 	// its validity left.
 	//
 	// The default is TTL/4, but at most 5 s. With several nodes, of which others can answer instead,
-	// it is at most 250 ms while the round trip to each is below about 30 ms. To give up sooner on
-	// one call, use the deadline of its context.
+	// it is at most 250 ms while the round trip to each is below about 30 ms. A new client's TryLock
+	// waits up to the longer time for the first answer of any node. To give up sooner on one call,
+	// use the deadline of its context.
 	NodeTimeout time.Duration
 
 	// ConnectTimeout limits the time to connect to a node, including DNS, TLS and AUTH. Default 5

@@ -133,3 +133,50 @@ func TestOnlyLastingTimeoutsAreALostQuorum(t *testing.T) {
 		}
 	})
 }
+
+// A connectingNode is a distant node whose round trip is unknown until it is connected.
+type connectingNode struct {
+	*fakenode.Link
+	connected time.Time
+}
+
+func (connectingNode) Connecting() error { return nil }
+
+func (n connectingNode) RoundTrip() time.Duration {
+	if time.Now().Before(n.connected) {
+		return 0
+	}
+	return 80 * time.Millisecond
+}
+
+func TestANewClientWaitsForItsFirstAnswer(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for name, c := range map[string]struct {
+		timeout, connecting, limit time.Duration
+		want                       []error
+	}{
+		"distant": {0, 1200 * ms, 2500 * ms, nil},
+		"silent":  {0, time.Hour, 2500 * ms, []error{redlock.ErrNoQuorum}},
+		"set":     {250 * ms, 1200 * ms, 500 * ms, []error{redlock.ErrNoQuorum}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 3, func(f *fixture) {
+				var nodes []redisnode.Node
+				began := time.Now()
+				for _, n := range f.nodes {
+					n.Pause()
+					defer time.AfterFunc(c.connecting, n.Resume).Stop()
+					nodes = append(nodes, connectingNode{n.Link(), began.Add(c.connecting)})
+				}
+				made, err := bridge.NewClient(redlock.Config{NodeTimeout: c.timeout,
+					DisableRestartGuard: true, Logger: slog.New(slog.DiscardHandler)}, nodes, clock.System{})
+				f.wantErr(err)
+				u := &user{Client: made.(*redlock.Client)}
+				defer u.Close()
+				f.wantErr(f.tryLock(u, "k"), c.want...)
+				f.wantTook(began, 0, c.limit)
+			})
+		})
+	}
+}
