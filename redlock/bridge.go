@@ -58,8 +58,16 @@ func (c *Client) access() bridge.Access {
 		Hold:        func(lock any) *quorum.Hold { return lock.(*Lock).hold },
 		Error:       func(op, name string, f bridge.Failure) error { return c.noQuorumError(op, name, f) },
 		Predecessor: func(lock any) *bridge.Holder { return lock.(*Lock).predecessor },
+		KeepFor:     func(lock any, d time.Duration) { lock.(*Lock).keepFor(d) },
 		Explain:     explain,
 	}
+}
+
+// keepFor implements bridge.Access.KeepFor.
+func (l *Lock) keepFor(d time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.options.minHold = l.client.clock.Now().Since(l.wonAt) + d
 }
 
 // lockReserved is TryLock or Lock for a reserved name, which begins with "ql:".

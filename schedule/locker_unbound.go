@@ -101,9 +101,13 @@ func (u *unboundLocker) start(
 		return lock, nil
 	}
 	got := confirmTick(ctx, ctx, u.access, lock, at, u.spacing)
+	if got.Verdict == vote.HoldKept && lock.Remaining() < u.spacing {
+		_ = lock.Extend(ctx) // a release can only shorten the life of the keys
+	}
 	if got.Verdict == vote.HoldKept && lock.Remaining() > 0 {
+		u.access.KeepFor(lock, u.spacing)
 		u.addRun(job, lock)
-		return lateLock{Lock: lock, until: time.Now().Add(u.spacing)}, nil
+		return lock, nil
 	}
 	_ = lock.Unlock(ctx) // the client repeats a release that fails
 	kind, failure := ErrTickUndecided, bridge.Failure{Votes: got.Tally.Ours, Errs: got.Errs, Err: got.Err}
@@ -113,21 +117,6 @@ func (u *unboundLocker) start(
 	}
 	return nil, &claim.Error{Kind: kind, Job: job, At: u.now(),
 		Cause: u.access.Error("lock", lock.Name(), failure)}
-}
-
-// A lateLock is the lock of a run that has started late. It keeps the spacing from that start,
-// whereas WithMinHold counts from the request.
-type lateLock struct {
-	*redlock.Lock
-	until time.Time
-}
-
-// Unlock implements gocron.Lock. It first waits until the spacing or ctx has ended.
-func (l lateLock) Unlock(ctx context.Context) error {
-	if left := time.Until(l.until); left > 0 && ctx != nil {
-		claim.Sleep(ctx, left)
-	}
-	return l.Lock.Unlock(ctx)
 }
 
 // addRun records that this replica has started a run of the job.

@@ -60,6 +60,9 @@ type Access struct {
 	// or nil if it found the lock free.
 	Predecessor func(lock any) *Holder
 
+	// KeepFor is like WithMinHold for a held *redlock.Lock, but counts d from now.
+	KeepFor func(lock any, d time.Duration)
+
 	// Hold returns the engine's view of a *redlock.Lock.
 	Hold func(lock any) *quorum.Hold
 
