@@ -24,7 +24,10 @@ import (
 const (
 	DefaultTTL         = 10 * time.Second
 	DefaultNodeTimeout = 250 * time.Millisecond // with several nodes that are near
-	DefaultDriftFactor = 0.01                   // for locks WithoutRenewal; 0.16 for renewed locks
+
+	// DefaultDriftFactor applies only to locks WithoutRenewal; renewed locks use 0.16. To get both
+	// defaults, leave Config.DriftFactor zero. Passing this constant cuts the margin of renewed locks.
+	DefaultDriftFactor = 0.01
 
 	DefaultConnectTimeout = redisnode.DefaultConnectTimeout // 5 s
 )
@@ -43,7 +46,8 @@ const renewedDriftFactor = 0.16
 
 // Limits of Config and of names.
 const (
-	// MaxTTL is the longest Config.MaxTTL. Locks can be held for longer, because they are renewed.
+	// MaxTTL is the upper limit of the field Config.MaxTTL, whose default is 10 s. Wherever a node
+	// waits for MaxTTL, that field is meant. Locks can be held for longer, because they are renewed.
 	MaxTTL = 7 * 24 * time.Hour
 	// MaxNameLen is the longest name, in bytes.
 	MaxNameLen = 1024
@@ -59,7 +63,7 @@ type Config struct {
 	// Clients and Clusters applies to them. Close does not close them.
 	//
 	// New rejects a *redis.Ring, and a type that wraps a client. Set only one of Redis, Addrs, and
-	// Clients with Clusters.
+	// Clients with Clusters. Take Addrs if addresses are all you need, and otherwise Redis.
 	Redis []redis.UniversalClient
 
 	// Addrs are the addresses of the nodes: host:port, redis://user:pass@host:port/db, rediss://
