@@ -187,6 +187,7 @@ func (a *attempt) Receive(r *member.Request, got member.Answer) {
 	if a.tick != nil {
 		a.tick.known[r.Node()] = a.readOf(reply, info, cast, got)
 		a.tick.pause = a.tick.pause.Newer(info.Pause)
+		a.tick.periodLead = max(a.tick.periodLead, info.PeriodLead)
 	}
 	a.votes[r.Node()] = cast
 	void := a.revoke()

@@ -40,6 +40,8 @@ type Outcome struct {
 	Reads   []vote.Read   // for a tick: each node's record of it
 	Early   time.Duration // for a tick: until it is due by the clocks of enough nodes
 	Pause   script.Pause  // for a tick: the job's newest pause on the nodes that answered
+	// PeriodLead is how much earlier, in ms, a tick was due with another offset that a node knows.
+	PeriodLead int64
 }
 
 // Free releases a lock that was won, in the background. For other outcomes it does nothing.
@@ -89,7 +91,7 @@ func (a *attempt) outcome(verdict vote.Verdict, err error) Outcome {
 	}
 	if a.tick != nil {
 		out.Reads, out.Early = a.reads()
-		out.Pause = a.tick.pause
+		out.Pause, out.PeriodLead = a.tick.pause, a.tick.periodLead
 	}
 	switch verdict {
 	case vote.Won: // nothing to wait for

@@ -18,6 +18,7 @@ type tickVotes struct {
 	yieldToRecord bool  // see Claim.YieldToRecord
 	known         []vote.Read
 	pause         script.Pause // the newest in any reply
+	periodLead    int64        // the largest in any reply
 }
 
 // refusedByTickRecord reports whether a split claim should end without asking again. That is the case if

@@ -111,6 +111,14 @@ func TestEditKeepsTheTicksThatBothSchedulesHave(t *testing.T) {
 			d.set("5 0 * * * ", short)
 			d.fail(nil)
 		}, "", "5+0"},
+		{"but no tick from before a row without Since had it", func(d *database) {
+			d.atMinute(6)
+			for _, crontab := range []string{"5 0 * * *", "5 0,1 * * *"} {
+				d.set(crontab)
+				d.change(func(j *Job) { j.Since = time.Time{} })
+				d.publish()
+			}
+		}, "", ""},
 		{"while no replica is up", whileDown(nothing, everyDay), "05:00*", ""},
 		{"but not after a deletion", whileDown((*database).delete, everyDay), "", ""},
 		{"nor after a deletion while no replica was up", whileDown(nothing, func(d *database) {
@@ -186,6 +194,63 @@ func TestPeriodRunsOnceWhateverItsOffset(t *testing.T) {
 			d.set("5 0 * * *", wide)
 			d.publish()
 		}, "05:00", ""}))
+}
+
+// The tick of minute 5 runs, and then a spread moves it to 16:23.
+func TestPeriodWithoutEvidenceIsReported(t *testing.T) {
+	const lost = "16.383333333333333+0 lost"
+	late := WithCatchUp(5, time.Hour)
+	play := func(steps ...func(*database)) func(*database) {
+		return func(d *database) {
+			d.set("5 0 * * *", late)
+			d.publish()
+			for i, step := range steps {
+				d.atMinute(float64(4 + 2*i))
+				step(d)
+			}
+		}
+	}
+	spread := func(d *database) {
+		d.set("5 0 * * *", late, WithSpread(time.Hour))
+		d.publish()
+	}
+	wipe := func(d *database) {
+		for i := range 3 {
+			d.nodes.Node(i).Stop()
+			d.nodes.Node(i).StartEmpty()
+		}
+	}
+	stop, start := func(d *database) { d.stop(d.replicas) }, func(d *database) { d.start() }
+	wait := func(*database) {}
+	playAll(t, []story{
+		{"the data is lost before the edit", play(wait, wipe, spread), "05:00", lost},
+		{"only the replica knows the old offset", play(wait, spread, wipe), "05:00", lost},
+		{"only the nodes know it", play(wait, wipe, stop, spread, start), "05:00", lost},
+		{"no replica is up at the new time", play(wait, wipe, spread, stop), "05:00", lost},
+		{"but the old offset was gone before its time", func(d *database) {
+			play()(d)
+			spread(d)
+			d.atMinute(8)
+			wipe(d)
+		}, "16:23", ""},
+	})
+}
+
+// A replica runs the newest tick as soon as it starts, so that run does not show that the older
+// ticks were reported.
+func TestLaterRunHidesNoMissedTick(t *testing.T) {
+	playAll(t, []story{{"all nodes restart before the report", func(d *database) {
+		d.set("2,8 0 * * *")
+		d.publish()
+		d.stop(d.replicas)
+		d.atMinute(7)
+		d.change(func(j *Job) { j.Since = d.at(7 * time.Minute) }) // keeps this replica from reporting
+		d.start()
+		d.atMinute(9)
+		d.stop(d.replicas)
+		d.change(func(j *Job) { j.Since = d.at(time.Minute) })
+		d.powerCut(second, 0)
+	}, "08:00", "2+0 lost"}})
 }
 
 func TestRowWithoutEvidenceIsRunOrReported(t *testing.T) {

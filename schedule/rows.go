@@ -167,12 +167,6 @@ func (j *job) sinceAfterEdit(next spec.Spec, since, now time.Time) time.Time {
 		// Only another column has changed, which must not drop a tick that waits. But if a tick
 		// could not read the row, the row may have had other times then.
 		return j.since()
-	case since.IsZero() && j.once == nil:
-		// The edit is often found by a tick that is due. If the new times include it, it still runs.
-		from := now.Add(-j.ticks.MaxGrace())
-		if due := j.spec.DueTimes(from, now).Due; due.Equal(next.DueTimes(from, now).Due) {
-			return sinceOf(Job{Since: due}, next)
-		}
 	}
 	return since
 }

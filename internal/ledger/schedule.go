@@ -149,11 +149,17 @@ const handledWithin = 2 * time.Minute
 // majority of the nodes restarted. If so, they have handled the given tick, and a node without it
 // was merely offline. Skipped ticks do not count, because the given tick's own run may have blocked
 // them. Reruns do not count, because they may have happened after the restart.
+//
+// But a handled tick was on a majority. So it was not handled if a majority has kept its data, and
+// lacks the tick.
 func (r Snapshot) wasHandled(at int64) bool {
-	restart, later := r.restartTime(), false
+	restart, later, lacking := r.restartTime(), false, 0
 	for i, j := range r.nodes {
 		if r.ticks[i][at].IsOpen() { // it may have run until the restart; see HasStaleRecord
 			return false
+		}
+		if j != nil && r.ticks[i][at].At == 0 && restoredSince(j) < at {
+			lacking++
 		}
 		later = later || slices.ContainsFunc(ticksOf(j), func(t script.Tick) bool {
 			skipped := t.Record.State == script.StateSkip || t.Result.Outcome == script.OutcomeSkip
@@ -162,7 +168,7 @@ func (r Snapshot) wasHandled(at int64) bool {
 				at+handledWithin.Milliseconds() < t.At && t.At < restart
 		})
 	}
-	return later
+	return later && lacking < vote.Majority(len(r.nodes))
 }
 
 // HasStaleRecord reports whether a node shows the given tick as unfinished, although its run was

@@ -15,7 +15,8 @@
 -- record, a space and the record follow: fencing token, state, owner token.
 --
 -- If the job has had another offset from WithSpread, the record of the same period with that offset
--- counts as the record of the tick.
+-- counts as the record of the tick. If the period was due earlier with such an offset, '<' and
+-- the difference in ms come before the pause.
 --
 -- The fencing token exceeds that of the job's cancel record, even if the client's clock is behind.
 --
@@ -24,6 +25,7 @@
 local tick, leave = ARGV[10], ARGV[11] == 'leave' and not refusal
 local nameStart = tonumber(ARGV[12])
 local early = now / 1000 < tonumber(tick)
+local formerLinger = 60000 -- FormerLinger
 
 -- offsetOf returns the offset, in seconds, in an owner token or a tick record; see OffsetSuffix.
 local function offsetOf(text) return tonumber(string.match(text, '%.s(%d+)%.c$') or 0) end
@@ -37,30 +39,35 @@ local function recordAt(hash, at)
 end
 
 -- periodRecord returns the newest record that the tick has with the offset of one of the schedules,
--- which are given one on each line.
+-- which are given as in the field former. It also returns how much earlier, in ms, one of them can
+-- have run the period.
 local function periodRecord(hash, schedules, owner)
-  local ours, found, newest = offsetOf(owner), false, 0
+  local ours, found, newest, lead = offsetOf(owner), false, 0, 0
   for line in string.gmatch(schedules, '[^\n]+') do
     local offset = 0
     for n, unit in string.gmatch(string.match(line, ', plus (%w+)') or '', '(%d+)([hms])') do
       offset = offset + n * (unit == 'h' and 3600 or unit == 'm' and 60 or 1)
     end
-    local record = offset ~= ours and recordAt(hash, tick + (offset - ours) * 1000)
+    local at = tick + (offset - ours) * 1000
+    local replaced = tonumber(string.match(line, '^%d+ (%d+)') or at)
+    if at <= replaced + formerLinger then lead = math.max(lead, tick - at) end
+    local record = offset ~= ours and recordAt(hash, at)
     if record and (offsetOf(record) == offset or offsetOf(record) == 0) then
       local fencing = tonumber(string.match(record, '^%d+') or 0)
       if fencing > newest then found, newest = record, fencing end
     end
   end
-  return found
+  return found, lead
 end
 
 local function claim(lock, hash, owner, proposal)
   local fields = call('HMGET', hash, 'low', 't' .. tick, 'gone', 'plan', 'former')
   -- A request has no period, and a checkpoint decides by itself.
   local hasPeriod = string.sub(owner, -2) == '.c' and string.sub(owner, -4) ~= '.k.c'
+  local lead = 0
   if hasPeriod and fields[4] and not fields[2] then
-    fields[2] = periodRecord(hash, string.gsub(fields[4], '\n', ' ') .. '\n' .. (fields[5] or ''),
-      owner)
+    fields[2], lead = periodRecord(hash,
+      'plan ' .. string.gsub(fields[4], '\n', ' ') .. '\n' .. (fields[5] or ''), owner)
   end
   local job = string.sub(lock, nameStart)
   local pause, cancel = unpack(call('HMGET', KEYS[4], 'pause 0 ' .. job, 'cancel 0 ' .. job))
@@ -78,6 +85,7 @@ local function claim(lock, hash, owner, proposal)
   rest = rest .. '\n' .. (fields[1] or '0')
   local gone = fields[3] or goneUpTo(readMark(hash), fields[4])
   if gone ~= '0' then rest = rest .. ';' .. gone end
+  if lead > 0 then rest = rest .. string.format('<%.0f', lead) end
   if pause then
     local version, since, ended = string.match(pause, '^(%d+) %d+ (%d+) (%d+) ')
     if version then rest = rest .. ',' .. version .. ',' .. since .. ',' .. ended end

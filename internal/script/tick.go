@@ -30,10 +30,14 @@ const (
 // PromisesResult reports whether a tick record with this state promises a run result.
 func PromisesResult(state string) bool { return state == StateOnce || state == StateTry }
 
+// FormerLinger is how long, in ms, a replica may follow a replaced schedule without storing it again.
+const FormerLinger = 60_000
+
 // ClaimInfo is the part of a claim's reply that describes the stored ticks and the pause.
 type ClaimInfo struct {
 	PrunedUpTo int64      // ticks up to this time, in ms, were pruned
 	GoneUpTo   int64      // what was committed up to this time, in ms, may have been evicted
+	PeriodLead int64      // how much earlier, in ms, the tick was due with another offset
 	Record     TickRecord // of the claimed tick; Owner is empty if there is none
 	Pause      Pause
 }
@@ -62,6 +66,11 @@ func ParseClaim(text string) (Reply, ClaimInfo, error) {
 	info := ClaimInfo{PrunedUpTo: low}
 	if strings.HasPrefix(rest, ";") {
 		if info.GoneUpTo, rest, err = cutNumberAfter(';', rest); err != nil {
+			return Reply{}, ClaimInfo{}, badReply(text)
+		}
+	}
+	if strings.HasPrefix(rest, "<") {
+		if info.PeriodLead, rest, err = cutNumberAfter('<', rest); err != nil {
 			return Reply{}, ClaimInfo{}, badReply(text)
 		}
 	}

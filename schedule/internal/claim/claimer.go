@@ -35,6 +35,9 @@ type Claimer struct {
 	Abandoned     *Abandoned        // this replica's claims that did not start their tick
 	Controls      *control.Follower // this replica's copy of the pauses; may be nil
 	Rank          *roster.Job       // this replica's rank among its peers; may be nil
+	// PeriodLead returns how much earlier a tick was due with another offset that this replica has
+	// had. It may be nil.
+	PeriodLead func(at time.Time) time.Duration
 
 	peers peers
 	place place
@@ -161,10 +164,23 @@ func (c *Claimer) try(ctx context.Context, t Tick, deadline time.Time, yield boo
 	request := c.newRequest(t.ID(), t.RecordTTL(), ttl, deadline)
 	request.YieldToRecord = yield
 	out := c.Access.Engine.Acquire(ctx, request)
+	c.requireWholePeriod(t, out)
 	r := c.decide(ctx, t, out, ttl)
 	r.sawRecord = out.Verdict == vote.Won ||
 		slices.ContainsFunc(out.Reads, func(r vote.Read) bool { return r.Owner != "" })
 	return r
+}
+
+// requireWholePeriod marks the nodes as not read that may have lost a run of the tick's period with
+// another offset.
+func (c *Claimer) requireWholePeriod(t Tick, out quorum.Outcome) {
+	lead := out.PeriodLead
+	if c.PeriodLead != nil {
+		lead = max(lead, c.PeriodLead(t.At).Milliseconds())
+	}
+	for i, r := range out.Reads {
+		out.Reads[i].Knows = r.Knows && r.Since < t.ID()-lead
+	}
 }
 
 // newRequest returns a request for the claim lock, with a new owner token. The request times out

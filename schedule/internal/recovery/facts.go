@@ -40,6 +40,7 @@ func (j *Job) newView(r ledger.Snapshot, voters vote.Set, now time.Time) *view {
 func (v *view) factsOf(t *pastTick) facts {
 	j, id, reads := v.job, t.ID(), v.Tick(t.ID(), v.voters)
 	f := facts{records: ledger.DecideLate(reads, j.Claimer.IsAbandoned)}
+	notRun := f.records == ledger.LateMissed // with the present offset
 	if f.records != ledger.LateClosed && f.records != ledger.LateLost {
 		f.records = v.periodRecords(*t, f.records)
 	}
@@ -66,6 +67,7 @@ func (v *view) factsOf(t *pastTick) facts {
 		f.running, f.owed, f.wasOpen = v.mayBeRunning(*t), j.owes(id), j.state.wasOpen(id)
 		f.lacksResult = v.LacksResult(id, j.Ticks.Recorder.Description())
 		f.owed = f.owed || isListed(v.Waiting(), *t) || isListed(v.WaitingForRun(), *t)
+		f.owed, f.restarted = f.owed || notRun, f.restarted || notRun
 		f.staleRecord = v.HasStaleRecord(id)
 	default:
 		f.undecidable = ledger.StaysUndecided(reads, j.access.Engine.Joining())

@@ -133,11 +133,37 @@ func (l *lineage) hasNewOffset(at time.Time) bool {
 	return false
 }
 
+// periodLead returns how much earlier a tick was due with an offset that this replica has had.
+func (j *Job) periodLead(at time.Time) (lead time.Duration) {
+	for _, f := range j.Row.former {
+		if !wasInUse(f, at.Add(-j.Spec.Bounds.Offset)) {
+			continue // as for nearly all ticks, so the description need not be parsed
+		}
+		if other := j.Spec.Other(f.Description); mayHaveRunEarlier(f, other, at) {
+			lead = max(lead, at.Sub(other.Counterpart(at)))
+		}
+	}
+	return lead
+}
+
+// wasInUse reports whether a replica may still have had a schedule at a time.
+func wasInUse(f script.FormerSchedule, at time.Time) bool {
+	return f.Until == 0 || at.UnixMilli() <= f.Until+script.FormerLinger
+}
+
+// mayHaveRunEarlier reports whether the schedule f, rebuilt as other, had a tick's period at an
+// earlier time. f.Since proves nothing, because it restarts after a loss of data.
+func mayHaveRunEarlier(f script.FormerSchedule, other spec.Other, at time.Time) bool {
+	then := other.Counterpart(at)
+	return then.Before(at) && wasInUse(f, then) && other.Shares(at)
+}
+
 // periodRecords says whether the period of a tick without a run was handled with another offset. It
-// returns LateClosed if so, LateUndecided if that is possible, and otherwise own. claim.lua makes
-// the same check for on-time claims.
+// returns LateClosed if so, LateUndecided or LateForgotten if that is possible, and otherwise own.
+// claim.lua makes the same check for on-time claims.
 func (v *view) periodRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerdict {
-	for _, other := range v.lineage.others {
+	for _, f := range v.lineage.all() {
+		other := v.lineage.others[f.Description]
 		then := other.Counterpart(t.At)
 		if then.Equal(t.At) {
 			continue
@@ -146,14 +172,22 @@ func (v *view) periodRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerd
 			return ledger.LateClosed
 		}
 		reads := v.Tick(then.UnixMilli(), v.voters)
+		verdict := ledger.DecideLate(reads, v.job.Claimer.IsAbandoned)
 		if !slices.ContainsFunc(reads, func(r ledger.LateRead) bool {
 			offset := ledger.OffsetOf(r.Owner)
 			return r.Owner != "" && offset == other.Offset ||
 				(r.Owner != "" || r.Ended) && offset == 0 && !v.job.Spec.Has(then)
 		}) {
+			if own != ledger.LateMissed || !then.After(v.PrunedUpTo()) ||
+				!mayHaveRunEarlier(f, other, t.At) {
+				continue
+			}
+			if verdict == ledger.LateForgotten || verdict == ledger.LateUndecided || !v.job.Spec.Has(then) {
+				own = verdict
+			}
 			continue
 		}
-		switch verdict := ledger.DecideLate(reads, v.job.Claimer.IsAbandoned); verdict {
+		switch verdict {
 		case ledger.LateMissed:
 		case ledger.LateUndecided:
 			own = verdict

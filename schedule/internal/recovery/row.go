@@ -53,6 +53,7 @@ func (j *Job) adoptRow(old *Job) {
 			Since: cmp.Or(old.Row.reach.Load(), since.UnixMilli())}
 		row.former = append([]script.FormerSchedule{former},
 			old.Row.former[:min(len(old.Row.former), script.MaxFormer-1)]...)
+		j.Claimer.PeriodLead = j.periodLead
 	}
 	if row.Unseen.IsZero() {
 		return

@@ -72,6 +72,9 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) 
 		b.retryWaiting(now)
 	}
 	b.recheckBy(j.closeOverdueRuns(ctx, r, now))
+	for _, t := range b.missed { // the nodes may lose their data before the next try
+		j.local.addUnresolved(t.At)
+	}
 	j.storeWaiting(r, b)
 	j.keepWatch(r, b)
 	j.state.open, j.state.suspects = b.open, b.suspects

@@ -155,6 +155,8 @@ func (c tickCheck) checkOutcome(excuse func() *excuse) {
 	why := noResultPromised
 	if !c.h.hasState(script.StateRun) {
 		why = excuse()
+	} else if len(c.h.runs) == 0 {
+		why = neverStarted
 	}
 	if why == nil {
 		c.counts.unreported.Add(1)

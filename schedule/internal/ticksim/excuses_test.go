@@ -47,6 +47,8 @@ var (
 var (
 	noResultPromised = newExcuse("unreported: a run that promised no result",
 		"The replica crashed during a run that has `WithHistory(0)`, or `OverlapAllow`")
+	neverStarted = newExcuse("unreported: a run that promised no result, and never started",
+		"The replica crashed during a run that has `WithHistory(0)`, or `OverlapAllow`")
 	possiblyPaused = newExcuse("unreported: the outcome of Pause or Resume was not known",
 		"An error that says \"outcome unknown\" promises nothing.")
 	jobGone = newExcuse("unreported: no replica had the job with this schedule for long enough",
@@ -67,8 +69,6 @@ var (
 		"A replica that starts afterwards assumes that such a tick was already handled")
 	wrongReport = newExcuse("reported twice, or despite a run, after most nodes restarted",
 		"A tick can be reported twice if most nodes lose their data between the reports.")
-	periodForgotten = newExcuse("a period ran with both offsets, and a node restarted in between",
-		"if restarts or later ticks have left its first run on no majority of the nodes")
 	rowGotTimeBack = newExcuse("a row got its time back, without Since or unseen by the replica",
 		"If a row loses a time and gets it back")
 )

@@ -17,6 +17,9 @@ type shares struct {
 	Excused map[string]int // by excuse.what
 }
 
+// recordsShares reports whether this run replaces the shares in testdata.
+func recordsShares() bool { return os.Getenv("QUORUMLOCK_TICK_RECORD") != "" }
+
 // checkShares compares the shares of a test with those in testdata, or records them there.
 func checkShares(t *testing.T, got shares) {
 	t.Helper()
@@ -24,7 +27,7 @@ func checkShares(t *testing.T, got shares) {
 		return
 	}
 	file := filepath.Join("testdata", t.Name()+".json")
-	if os.Getenv("QUORUMLOCK_TICK_RECORD") != "" {
+	if recordsShares() {
 		text, _ := json.MarshalIndent(got, "", "\t")
 		if err := os.WriteFile(file, append(text, '\n'), 0o644); err != nil {
 			t.Fatal(err)

@@ -216,7 +216,7 @@ func (c tickCheck) checkRowHadTime() {
 			if r.to.IsZero() || awake.Sub(r.to) <= staleFor {
 				hadTime = hadTime || anyTime || r.isDue(c.at) || c.isInheritedBy(r)
 				gotItBack = gotItBack || r.interval > 0 && c.hadEarlier(r) &&
-					(r.noSince || !c.sawTimeLost(p, awake) || c.lossWentUnseen(r))
+					(r.noSince || !c.sawTimeLost(p, c.at.Add(-r.offset), awake) || c.lossWentUnseen(r))
 			}
 		}
 		if !hadTime && gotItBack {
@@ -244,17 +244,13 @@ func (c tickCheck) hadEarlier(r *row) bool {
 		})
 }
 
-// sawTimeLost reports whether a process had received, before a time, that the row lost the tick.
-func (c tickCheck) sawTimeLost(p *process, before time.Time) bool {
-	var had *row
+// sawTimeLost reports whether a process had received, before a time, that the row lost a period.
+func (c tickCheck) sawTimeLost(p *process, period, before time.Time) bool {
+	had := false
 	for _, t := range c.checker.registrations {
-		switch {
-		case t.by != p || t.job.name != c.id.job || t.from.After(before):
-		case t.job.isDue(c.at):
-			had = t.row
-		case had != nil && (t.row.state != "" || t.row.times != had.times):
-			had = nil
+		if t.by == p && t.job.name == c.id.job && !t.from.After(before) {
+			had = t.job.isDue(period.Add(t.row.offset)) || had && t.row.hasPeriod(period)
 		}
 	}
-	return had == nil
+	return !had
 }

@@ -71,7 +71,7 @@ func (c tickCheck) checkPeriod(r *row) {
 	id, ok := c.counterpart(r)
 	if other := c.ticks[id]; ok && other != nil {
 		if len(c.h.runs) > 0 && len(other.runs) > 0 {
-			c.checkBothRuns(c.h.runs[0].began, other.runs[0].began)
+			c.fail("ran with both offsets")
 		}
 		if len(c.h.runs) == 0 && !c.isResolved(c.id) && len(other.commits) > 0 {
 			moved := tickCheck{c.timeline, id, id.time(), other}
@@ -83,15 +83,6 @@ func (c tickCheck) checkPeriod(r *row) {
 		c.checkClaimedOnTime()
 	}
 	c.checkOutcome(func() *excuse { return c.rowExcuse(r, c.at.Add(-r.offset)) })
-}
-
-// checkBothRuns checks a period that has started with each offset, at the given times.
-func (c tickCheck) checkBothRuns(starts ...time.Time) {
-	if c.restarted(slices.MinFunc(starts, time.Time.Compare), latest(starts...)) == 0 {
-		c.fail("ran with both offsets")
-		return
-	}
-	c.counts.excuse(periodForgotten)
 }
 
 // rowExcuse is like excuse, for a period that was due under the version first.

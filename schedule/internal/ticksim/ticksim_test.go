@@ -166,7 +166,7 @@ func simulateAll(t *testing.T, scenarios []*scenario) *counts {
 					return
 				}
 				if lines := simulate(t, scenarios[i], &got); lines != nil {
-					failed.Store(!wholeDays())
+					failed.Store(!wholeDays() && !recordsShares())
 					t.Errorf("the scenario of %s failed: %+v\n%s", scenarios[i].variables(),
 						*scenarios[i], strings.Join(lines, "\n"))
 				}
