@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
@@ -56,7 +57,8 @@ func (e rereadError) Unwrap() error { return e.error }
 
 // claimRow reads the job's row, and claims the tick while that answer is valid.
 func (j *job) claimRow(ctx context.Context, t claim.Tick) (*claim.Grant, error) {
-	inTime, cancel := context.WithTimeout(ctx, t.TimeLeft(j.claimer.Now()))
+	left := t.TimeLeft(j.claimer.Now())
+	inTime, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
 	// A source that hangs must not keep the slots from the jobs of Add.
 	validUntil, err := j.row.source.Await(inTime, j.name, t.InSlot)
@@ -65,6 +67,9 @@ func (j *job) claimRow(ctx context.Context, t claim.Tick) (*claim.Grant, error) 
 		return nil, errRowChanged
 	case err != nil:
 		j.row.unseen.Store(true)
+		if inTime.Err() == nil || left >= minPause { // otherwise the source had no time to answer
+			j.claimer.Causes.Note(t.At, ledger.CauseSource)
+		}
 		return nil, rereadError{&claim.Error{Kind: ErrTickUndecided, Job: j.name, At: t.At, Cause: err}}
 	}
 	valid, cancel := context.WithDeadline(ctx, validUntil)

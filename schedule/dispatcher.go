@@ -53,6 +53,7 @@ func (d *dispatcher) startDue(ctx context.Context, t dueTick) (done <-chan error
 	if err == nil || taken {
 		d.tickLog.Decided(t.At)
 		j.claimer.ResetPlace()
+		j.claimer.Causes.Decided()
 	}
 	switch {
 	case err == nil:

@@ -10,6 +10,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -113,4 +114,5 @@ func (j *job) noteQuorumFailure(tick Tick, err error) {
 		}
 	}
 	j.quorumFailure.Store(failure)
+	j.claimer.Causes.Note(tick.At, ledger.CauseQuorum)
 }

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -21,6 +22,7 @@ type jobOptions struct {
 	attempts  int
 	retry     retryPolicy
 	tags      []string
+	rowErrors []string // of WithRowError
 	startAt   time.Time
 	stopAt    time.Time
 	zone      *time.Location // nil selects the scheduler's
@@ -219,9 +221,9 @@ func (o jobOptions) checkCatchUp(grace time.Duration) error {
 const maxAttempts = 10
 
 // WithAttempts runs a tick again if its run is interrupted: the replica dies, stalls, is cut off
-// from the nodes, or is shut down. attempts is the total number of attempts, at most 10. The
-// default is 1, so a tick runs at most once. The run must be idempotent, because an interrupted
-// attempt may have done all or part of its work.
+// from the nodes, or is shut down. attempts is the total number of attempts, at most 10; unlike the
+// number of [WithRetry], it includes the first. The default is 1, so a tick runs at most once. The
+// run must be idempotent, because an interrupted attempt may have done all or part of its work.
 //
 // The next attempt starts within 20 s with the default TTL. If a later tick is running then,
 // the attempt waits for that run. The replica that started most recently goes first, so that a
@@ -261,7 +263,20 @@ func (o jobOptions) checkAttempts() error {
 	return nil
 }
 
-// WithTags sets the job's gocron tags.
+// WithRowError makes a row of a [Source] invalid, unless err is nil. Use it for a row that you
+// cannot turn into a job, so that the other rows still run. Such a Job needs only its Name. The log
+// and the status page show the text of err in place of any other reason, even with WithoutErrors.
+// Add and Check reject the job with that text.
+func WithRowError(err error) JobOption {
+	return jobOption(func(o *jobOptions) {
+		if err != nil { // Sprint survives an Error method that panics
+			o.rowErrors = append(o.rowErrors, fmt.Sprint(err))
+		}
+	})
+}
+
+// WithTags labels the job, for example with a customer's name. The status page shows and searches
+// the tags. They are also the job's gocron tags.
 func WithTags(tags ...string) JobOption {
 	return jobOption(func(o *jobOptions) { o.tags = append(o.tags, tags...) })
 }
@@ -275,7 +290,7 @@ func WithZone(zone *time.Location) JobOption {
 		switch o.zone = zone; zone {
 		case nil:
 			o.errs = append(o.errs, &spec.Error{Reason: unknownZone,
-				Hint: "WithZone: nil; check the error of time.LoadLocation"})
+				Hint: "WithZone: nil; pass the error of time.LoadLocation to WithRowError"})
 		case time.Local:
 			o.errs = append(o.errs, &spec.Error{Reason: unknownZone,
 				Hint: "WithZone(time.Local): may differ between replicas, so name the zone"})

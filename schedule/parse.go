@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -59,6 +60,9 @@ func (ps *parser) jobOptions(opts []JobOption) jobOptions {
 // parse checks a job, and reports all its faults in one error. It does not block.
 func (ps *parser) parse(r Job, isRow bool) (parsedJob, error) {
 	o := ps.jobOptions(r.Options)
+	if len(o.rowErrors) > 0 {
+		return parsedJob{}, invalid("%s", strings.Join(o.rowErrors, "; "))
+	}
 	o.errs = append(o.errs, checkJobName(r.Name), o.checkAttempts(), o.checkOverlap(),
 		o.checkExactlyOnce(r.Name, ps.hasStore))
 	if r.Run == nil {

@@ -84,6 +84,27 @@ func Rerun(
 	return tick, err
 }
 
+// rerunUnchanged implements bridge.RerunUnchanged.
+func rerunUnchanged(
+	ctx context.Context, client any, job string, at time.Time, token uint64,
+) (mayStart bool, err error) {
+	var tick Tick
+	err = act(ctx, client.(*redlock.Client), "rerun", job, func(a *action) error {
+		req, err := a.rerunRequest(ctx, at)
+		switch {
+		case err != nil:
+			return err
+		case req.Replaces != token:
+			return ErrTickTaken
+		case a.history.Pause.Pause().InForce():
+			return ErrJobPaused
+		}
+		tick, err = a.request(ctx, req)
+		return err
+	})
+	return !tick.At.IsZero(), err
+}
+
 // rerunRequest returns the request to run a tick again, without a deadline. It names the fencing
 // token of the run that the history shows. A replica replaces no later run.
 func (a *action) rerunRequest(ctx context.Context, at time.Time) (script.Control, error) {

@@ -55,6 +55,8 @@ func (h *rowHost) follow() {
 
 func (h *rowHost) Name(r Job) string { return r.Name }
 
+func (h *rowHost) Tags(r Job) []string { return h.parser.jobOptions(r.Options).tags }
+
 func (h *rowHost) Loaded() {
 	h.announcer.Loaded()
 	if h.loaded.Swap(new(h.clock.Now())) == nil && h.isFirst {

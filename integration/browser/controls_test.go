@@ -34,8 +34,7 @@ func (b tab) reloadUntil(text string) {
 
 func TestEachActionIsClickedWithoutJavaScript(t *testing.T) {
 	v, b := startService(t), openTab(t).withoutScripts()
-	daily := time.Now().UTC().Add(3 * time.Second).Format("5 4 15 * * *")
-	_, err := v.Add("invoices", gocron.CronJob(daily, true), invoices)
+	_, err := v.Add("invoices", dailyAt(time.Now().Add(3*time.Second)), invoices)
 	must(t, err)
 	_, err = v.Add("retired", gocron.DurationJob(time.Hour), invoices)
 	must(t, err)

@@ -44,12 +44,12 @@ type service struct {
 	down  atomic.Bool
 }
 
-func startService(t *testing.T) *service {
+func startService(t *testing.T, opts ...schedule.Option) *service {
 	v := &service{nodes: redisproc.ForTest(t, 3)}
 	client, err := redlock.New(redlock.Config{Addrs: v.nodes.Addrs(), Identity: "web-1",
 		NodeTimeout: 2 * time.Second, DisableRestartGuard: true, Logger: slog.New(slog.DiscardHandler)})
 	must(t, err)
-	v.Scheduler = scheduler(t, client)
+	v.Scheduler = scheduler(t, client, opts...)
 	tomorrow := gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(time.Now().Add(24 * time.Hour)))
 	for _, name := range []string{"report", oddName} {
 		_, err := v.Add(name, tomorrow, func(context.Context, schedule.Tick) error { return nil })

@@ -29,7 +29,7 @@ func TestScreenshotsOfIncidents(t *testing.T) {
 	defer server.Close()
 	for _, shot := range []struct{ name, target, says string }{
 		{"healthy", "/evening/", "All 8 jobs are on time"},
-		{"index", "/morning/", "invoices missed its tick at 03:00"},
+		{"index", "/morning/", "ticks at 03:00.\nToo few nodes voted"},
 		{"day", "/morning/?view=day", "3 of 8 jobs need attention"},
 		{"index-paused", "/later/", "sync-crm was paused at 07:57"},
 		{"job-paused", "/later/?job=sync-crm", "Reason: the CRM is down"},
@@ -53,6 +53,7 @@ func TestScreenshotsOfARetryAndABacklog(t *testing.T) {
 		{"job-backlog", "/before/?job=reminders", "Drop waiting ticks"},
 		{"drop-question", "/before/?job=reminders&do=drop", "missed ticks waiting for catch-up"},
 		{"drop-result", "/after/?job=reminders&did=drop", "No tick is waiting"},
+		{"job-record-lost", "/wiped/?job=sync-crm", "The nodes have lost this record"},
 	} {
 		b.open(server.URL + shot.target)
 		b.awaitText(shot.says)
@@ -67,6 +68,7 @@ func TestScreenshotsOfASource(t *testing.T) {
 	server := httptest.NewServer(responses)
 	defer server.Close()
 	for _, shot := range []struct{ name, target, says string }{
+		{"late-run", "/calm/", "took 3 min, due 02:00"},
 		{"source", "/busy/", "queued for a free slot"},
 		{"source-fails", "/down/", "The source of jobs fails"},
 		{"job-queued", "/down/?job=sync-crm", "The tick waits for the previous run"},
@@ -106,6 +108,8 @@ func simulateSource(t *testing.T, responses recording) {
 	}
 	s := scheduler(t, client, schedule.WithSource(source, time.Minute), schedule.WithConcurrency(2))
 	s.Start()
+	time.Sleep(time.Until(at(1, 2, 30)))
+	responses.take("/calm/", s)
 	time.Sleep(time.Until(at(1, 3, 2)))
 	responses.take("/busy/", s)
 	time.Sleep(time.Until(at(1, 3, 6)))
@@ -113,7 +117,7 @@ func simulateSource(t *testing.T, responses recording) {
 }
 
 // simulateOutage plays through eight hours without a replica. Afterwards one job catches up slowly
-// and another retries, until an operator drops the waiting ticks.
+// and another retries, until an operator drops the waiting ticks. Then the nodes lose their data.
 func simulateOutage(t *testing.T, responses recording) {
 	nodes := redlocktest.Start(t, 3)
 	start := func(name string) (*schedule.Scheduler, *redlock.Client) {
@@ -146,6 +150,14 @@ func simulateOutage(t *testing.T, responses recording) {
 	_, err := schedule.DropCatchUp(t.Context(), client, "reminders")
 	must(t, err)
 	responses.take("/after/", s, "?job=reminders&did=drop")
+	time.Sleep(time.Until(at(2, 11, 30)))
+	responses.take("/failed/", s) // the replica reads the failure
+	for _, n := range nodes.Nodes() {
+		n.Stop()
+		n.StartEmpty()
+	}
+	time.Sleep(time.Minute)
+	responses.take("/wiped/", s)
 }
 
 // A recording replays the recorded responses of a status page.

@@ -48,7 +48,7 @@ func reports(ctx context.Context, names ...string) (jobs []schedule.Job, err err
 		if err := rows.Scan(&name, &customer, &crontab, &zoneName, &since); err != nil {
 			return nil, err
 		}
-		zone, _ := time.LoadLocation(zoneName) // a nil zone makes only this job invalid
+		zone, err := time.LoadLocation(zoneName)
 		jobs = append(jobs, schedule.Job{
 			Name: name, When: gocron.CronJob(crontab, false), Since: since,
 			Run: func(_ context.Context, tick schedule.Tick) error {
@@ -56,6 +56,7 @@ func reports(ctx context.Context, names ...string) (jobs []schedule.Job, err err
 				return nil
 			},
 			Options: []schedule.JobOption{
+				schedule.WithRowError(err), // an unknown zone stops only this job
 				schedule.WithZone(zone),
 				schedule.WithCatchUp(1, 12*time.Hour), // after an outage, send the newest report late
 				schedule.WithTags(customer),           // the status page searches names and tags

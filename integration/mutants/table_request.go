@@ -140,4 +140,22 @@ var requestMutants = []Mutant{
 		Package: "./schedule",
 		Run:     "^(TestRefusedRequestIsQuickAndWritesNothing)$",
 	},
+	{
+		Name:    "bulk: a tick runs again after another rerun",
+		Rule:    "a rerun of many ticks runs each once",
+		File:    "schedule/request.go",
+		Old:     "case req.Replaces != token:",
+		New:     "case false:",
+		Package: "./redlock/cmd/quorumlock",
+		Run:     "^(TestRerunAllLeavesATickThatHasRunSinceItWasListed)$",
+	},
+	{
+		Name:    "bulk: all jobs are permitted",
+		Rule:    "the rerun of an incident obeys WithControls for each job",
+		File:    "schedule/status/incidentpage.go",
+		Old:     "allowed[job] = err == nil",
+		New:     "allowed[job] = !errors.Is(err, http.ErrAbortHandler)",
+		Package: "./schedule/status",
+		Run:     "^(TestOneActionRerunsThePermittedTicksAFewAtATime)$",
+	},
 }

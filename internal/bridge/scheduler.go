@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 )
@@ -8,6 +9,12 @@ import (
 // OpenScheduler returns the internals of a *schedule.Scheduler. If the scheduler is nil or was not
 // created by schedule.New, the result has no Engine.
 var OpenScheduler func(scheduler any) Scheduler
+
+// RerunUnchanged is like schedule.Rerun, but refuses a paused job, and a tick that no longer has the
+// given fencing token. After an error, mayStart means that the outcome is unknown.
+var RerunUnchanged func(
+	ctx context.Context, client any, job string, at time.Time, token uint64,
+) (mayStart bool, err error)
 
 // A Scheduler holds the internals of a scheduler that package status needs. None of its functions
 // waits for a node.
@@ -65,9 +72,6 @@ type QuorumFailure struct {
 	Nodes []string // the nodes that did not vote
 }
 
-// MaxInvalidRows is how many invalid rows a SourceStatus lists.
-const MaxInvalidRows = 100
-
 // A SourceStatus describes the source of a scheduler's jobs. It is zero if there is none. Its times
 // are by the nodes' clocks. Its strings are short, but untrusted.
 type SourceStatus struct {
@@ -80,7 +84,7 @@ type SourceStatus struct {
 	FailingSince time.Time
 
 	InvalidCount int
-	Invalid      []InvalidRow // the first MaxInvalidRows by name; must not be modified
+	Invalid      []InvalidRow // sorted by name; must not be modified
 
 	SourceFindings
 }
@@ -97,4 +101,7 @@ type SourceFindings struct {
 }
 
 // An InvalidRow is a row of a source that does not run.
-type InvalidRow struct{ Name, Reason string }
+type InvalidRow struct {
+	Name, Reason string
+	Tags         []string
+}

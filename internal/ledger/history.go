@@ -280,6 +280,9 @@ func (m *merger) fillFromRecords(tick *TickStatus, at int64) {
 	case vote.TickTaken:
 		tick.Attempt, _ = parseRerun(owner)
 		m.fillCommitted(tick, state)
+		if tick.Status == StatusMissed {
+			tick.Cause = causeOf(owner, at)
+		}
 	case vote.TickUndecided:
 		if owner == "" {
 			tick.Nodes = countNodesWithoutData(reads)

@@ -35,6 +35,15 @@ func (f Status) String() string {
 	return all[f]
 }
 
+// IsRerunnable reports whether a recorded tick with this status can be rerun.
+func (f Status) IsRerunnable() bool {
+	switch f {
+	case StatusFailed, StatusLost, StatusMissed, StatusSkipped, StatusPaused:
+		return true
+	}
+	return false
+}
+
 // A TickStatus describes one tick: its status, its run, and how many nodes support that view.
 type TickStatus struct {
 	At      time.Time // the scheduled time, in UTC
@@ -57,6 +66,7 @@ type TickStatus struct {
 	WaitsForRun bool   // the tick is open, and starts when the previous run has ended
 	Waiting     bool   // the tick was missed, and waits for its catch-up run
 	DroppedBy   string // identity of the operator who dropped the missed tick
+	Cause       Cause  // of a missed tick that has been reported
 
 	earlierVersion bool // the tick was claimed by a version that ignores pauses
 }
@@ -113,6 +123,9 @@ func (f TickStatus) describe() string {
 	case StatusPaused:
 		return "not run: the job was paused"
 	case StatusMissed:
+		if f.Cause != CauseUnknown {
+			return "no replica ran it: " + f.Cause.Text()
+		}
 		return "no replica ran it"
 	case StatusLost:
 		if by == "" {

@@ -113,6 +113,10 @@ func (p *page) serveAction(w http.ResponseWriter, r *http.Request, job string) {
 	r.Body = http.MaxBytesReader(w, cmp.Or[io.ReadCloser](r.Body, http.NoBody), maxFormSize)
 	_, tooLarge := errors.AsType[*http.MaxBytesError](r.ParseForm())
 	r.PostFormValue("do") // also parses a multipart form
+	if r.URL.Query().Has("ticks") {
+		p.serveIncident(w, r)
+		return
+	}
 	c, err := parseCommand(job, r.PostForm)
 	code := http.StatusBadRequest
 	if tooLarge {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
@@ -40,6 +41,8 @@ type cache struct {
 	localRefresh  refresher // node checks and local jobs, for Page and Metrics
 	othersRefresh refresher // all other jobs, for Page
 	probeRefresh  refresher // for Health
+
+	batch atomic.Pointer[batch] // the latest; replaced under mu
 
 	mu     sync.Mutex  // guards the fields below
 	checks []nodeCheck // one for each node

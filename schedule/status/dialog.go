@@ -53,6 +53,9 @@ type form struct {
 
 func (v view) dialog(job, heading string) dialog {
 	d := dialog{layout: v.layout(heading, false), Back: button{excerpt(job), v.jobURL(job)}}
+	if job == "" {
+		d.Back = button{"All jobs", v.listURL()}
+	}
 	d.Static = true
 	return d
 }
@@ -166,7 +169,6 @@ func (v view) failure(c command, err error) dialog {
 // forgotten builds the result page of forget. The job may no longer have a page of its own.
 func (v view) forgotten() dialog {
 	d := v.dialog("", "The job was removed from the list")
-	d.Back = button{"All jobs", v.listURL()}
 	d.Effects = []string{"A replica that still has the job lists it again."}
 	return d
 }

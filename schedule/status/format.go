@@ -41,7 +41,6 @@ var explanations = map[ledger.Status]string{
 	ledger.StatusTaken:   "The result of the run is not recorded.",
 	ledger.StatusSkipped: "The previous run was still in progress.",
 	ledger.StatusPaused:  "The job was paused, so no replica ran the tick.",
-	ledger.StatusMissed:  "No replica ran the tick: none was up, or none reached a quorum in time.",
 	ledger.StatusLost: "The replica crashed, stalled or was disconnected." +
 		" The work may be partly done.",
 }
@@ -49,6 +48,15 @@ var explanations = map[ledger.Status]string{
 // explain returns details about the status of a tick. It is the only function that puts the error
 // text of a run on the page.
 func (v view) explain(j *job, t ledger.TickStatus) string {
+	text := v.explainStatus(j, t)
+	if j.isErased(t) {
+		text += " (The nodes have lost this record, so the tick cannot be rerun, and other replicas" +
+			" may not show it. Start a manual run if its work is still needed.)"
+	}
+	return text
+}
+
+func (v view) explainStatus(j *job, t ledger.TickStatus) string {
 	switch refusal := j.quorumFailure; {
 	case t.Status == ledger.StatusFailed && !v.hideErrors:
 		return excerpt(t.Err)
@@ -60,9 +68,12 @@ func (v view) explain(j *job, t ledger.TickStatus) string {
 		return "The tick waits for " + j.awaited(t) + "."
 	case t.DroppedBy != "":
 		return "The tick was missed, and " + excerpt(t.DroppedBy) + " dropped its catch-up run."
-	case t.Status == ledger.StatusMissed && t.At.Equal(refusal.At):
+	case t.Status == ledger.StatusMissed && t.At.Equal(refusal.At) &&
+		(t.Cause == ledger.CauseUnknown || t.Cause == ledger.CauseQuorum):
 		return "No replica ran the tick. This replica got no vote from " +
 			excerpt(strings.Join(refusal.Nodes, ", ")) + "."
+	case t.Status == ledger.StatusMissed:
+		return "No replica ran the tick. " + describeCause(t.Cause)
 	case j.isDisplaced(t):
 		return "A manual run or a rerun was in progress. Rerun the tick if its work is still needed."
 	case isLostWithData(t):

@@ -26,6 +26,8 @@ type history struct {
 	// dropped ticks, and with each rerun at the time when it started.
 	recent []ledger.TickStatus
 
+	erased []ledger.TickStatus // those of Ticks that the nodes have lost; see failuresToKeep
+
 	succeeded time.Time // when the last successful run ended, even if the nodes have dropped that tick
 	overlaps  bool      // runs take no run lock, so a tick without a result is unfinished
 	read      bool      // a majority has answered at least once
@@ -81,7 +83,8 @@ func (c *cache) majorityAnswered(errs []quorum.NodeErr, err error) bool {
 // alert must not resolve just because nodes have failed.
 func (h *history) update(latest ledger.JobHistory, majority bool) {
 	if majority || !h.read {
-		latest.Ticks = append(latest.Ticks, h.failuresToKeep(latest)...)
+		h.erased = h.failuresToKeep(latest)
+		latest.Ticks = append(latest.Ticks, h.erased...)
 		h.JobHistory, h.read = latest, majority
 	} else {
 		ends := slices.DeleteFunc(latest.Ticks, func(t ledger.TickStatus) bool { return !hasEnded(t) })
@@ -134,3 +137,6 @@ func (h *history) failuresToKeep(latest ledger.JobHistory) []ledger.TickStatus {
 	slices.SortFunc(failures, func(a, b ledger.TickStatus) int { return b.At.Compare(a.At) })
 	return failures
 }
+
+// isErased reports whether only this replica's memory still has a tick.
+func (h *history) isErased(t ledger.TickStatus) bool { return slices.Contains(h.erased, t) }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
@@ -23,6 +24,7 @@ type index struct {
 	Problems, Pauses messageList
 	Source, Queue    *message   // the source fails; ticks wait for a slot
 	Findings         []*message // about the answers of the source
+	Incidents        []*message // each stands for the problems of several jobs
 	Invalid          *invalidRows
 	Soonest          *row
 	Rows             []*row
@@ -71,15 +73,11 @@ func (v view) index() index {
 	x.Source, x.Queue, x.Invalid = v.sourceFailure(), v.slotQueue(), v.invalidRows()
 	x.Findings = v.sourceFindings()
 	var soonest *job
-	unhealthy := make(map[*job]bool)
+	unhealthy := v.addProblems(&x)
 	local, paused := 0, 0
 	for _, j := range v.jobs {
 		if len(j.Ticks) >= (minSlots+maxSlots)/2 {
 			x.Slots = maxSlots
-		}
-		if problem := v.problem(j); problem != nil {
-			x.Problems.add(problem)
-			unhealthy[j] = true
 		}
 		x.Pauses.add(v.pause(j))
 		if !j.Next.IsZero() && !j.isPaused() && (soonest == nil || j.Next.Before(soonest.Next)) {
@@ -252,19 +250,31 @@ func (v view) row(j *job) *row {
 		if t = j.Ticks[0]; len(j.recent) > 0 {
 			t = j.recent[0]
 		}
-		at := t.At
-		r.Details, r.Origin = placeAndDuration(t), origin(t)
-		if t.Rerun {
-			at = startOf(t).Truncate(time.Second)
-			r.Details += ", due " + v.formatTime(t.At)
-		}
-		r.State, r.Latest = stateOf(t), statusLabel(t)+" "+v.at(at)
+		r.State, r.Origin = stateOf(t), origin(t)
+		r.Latest, r.Details = v.describeLatest(j, t)
 	case v.stale:
 		r.Latest = "Not known"
 	default:
 		r.Latest = "No ticks recorded"
 	}
 	return r
+}
+
+// describeLatest describes a tick that is not running. The time of a run is its start.
+func (v view) describeLatest(j *job, t ledger.TickStatus) (latest, details string) {
+	label, at := statusLabel(t), t.At
+	details = placeAndDuration(t)
+	if isInterrupted(t) { // the time of the interruption is not known
+		label += ", started"
+	}
+	if startedLate(t) {
+		at = startOf(t).Truncate(time.Second)
+		details += ", due " + v.formatTime(t.At)
+	}
+	if j.isErased(t) {
+		details += ", record lost"
+	}
+	return label + " " + v.at(at), strings.TrimPrefix(details, ", ")
 }
 
 // matches reports whether each of the lower-case words is in the name or the tags.

@@ -156,14 +156,7 @@ func isRunning(t ledger.TickStatus) bool { return t.Status == ledger.StatusRunni
 func isPaused(t ledger.TickStatus) bool { return t.Status == ledger.StatusPaused }
 
 // isRerunnable reports whether schedule.Rerun accepts a tick.
-func isRerunnable(t ledger.TickStatus) bool {
-	switch t.Status {
-	case ledger.StatusFailed, ledger.StatusLost, ledger.StatusMissed, ledger.StatusSkipped,
-		ledger.StatusPaused:
-		return true
-	}
-	return false
-}
+func isRerunnable(t ledger.TickStatus) bool { return t.Status.IsRerunnable() }
 
 func (h *history) isPaused() bool { return h.Pause.Pause().InForce() }
 
@@ -267,3 +260,6 @@ func startOf(t ledger.TickStatus) time.Time {
 	}
 	return t.At
 }
+
+// startedLate reports whether the page shows the start of a tick's run apart from its due time.
+func startedLate(t ledger.TickStatus) bool { return t.Rerun || startOf(t).Sub(t.At) >= minShownDelay }

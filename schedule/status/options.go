@@ -42,6 +42,9 @@ func WithoutErrors() PageOption { return func(p *page) { p.hideErrors = true } }
 // The POST blocks for at most 20 seconds. It responds with 303 on success, and otherwise with the
 // error. Other actions cover all jobs under the client's Prefix, including those of other replicas.
 //
+// The page of an incident, in which several jobs missed or lost ticks, reruns them all in the
+// background. It leaves out each job for which allow does not permit "rerun".
+//
 // Cross-site requests from browsers are rejected. A reverse proxy must pass the browser's Host, with
 // its port, in Host or X-Forwarded-Host.
 //

@@ -116,7 +116,8 @@ var exactlyOnceEffects = map[string][]string{
 
 // mayRerun reports whether a rerun of a tick can succeed.
 func (j *job) mayRerun(t ledger.TickStatus) bool {
-	return isRerunnable(t) && (!j.ExactlyOnce || t.At.Equal(j.Owed))
+	recorded := t.Token != 0 || t.Waiting || t.Status == ledger.StatusLost
+	return isRerunnable(t) && recorded && !j.isErased(t) && (!j.ExactlyOnce || t.At.Equal(j.Owed))
 }
 
 var owedGauges = []gauge[*job]{

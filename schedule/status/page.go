@@ -89,6 +89,8 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		serveFile(w, r, query.Get("file"))
 	case query.Get("did") == actionForget && !p.isReadOnly():
 		render(w, r, http.StatusOK, "dialog.html", p.view(r).forgotten())
+	case query.Has("ticks"):
+		p.serveIncident(w, r)
 	case query.Has("job"):
 		p.serveJob(w, r, query.Get("job"))
 	default:

@@ -212,3 +212,24 @@ func TestWithLinkLinksEachRunAndRunsNoScript(t *testing.T) {
 		}
 	})
 }
+
+func TestALateRunIsListedWithItsStartAndItsDueTime(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1", schedule.WithConcurrency(1))
+		grace := schedule.WithGrace(time.Hour)
+		a.add("first", "1 0 * * *", takes(4*time.Minute, nil))
+		a.add("ran", "2 0 * * *", takes(time.Minute, nil), grace)
+		a.add("failed", "3 0 * * *", takes(time.Minute, errTimeout), grace)
+		a.add("cut", "4 0 * * *", takes(time.Hour, nil), grace, schedule.WithAttempts(2))
+		a.Start()
+		f.until("00:07:30")
+		for _, link := range a.links {
+			link.Faults().Partition(true)
+		}
+		f.until("00:09:00")
+		get(f, f.replica("web-2").controls(), "/").lacks("due 00:01").says(
+			"Ran at 00:05 on web-1, took 1 min, due 00:02", "Failed at 00:06",
+			"failed at 00:06 on web-1, after 1 min, due 00:03",
+			"Interrupted, started at 00:07 on web-1, due 00:04")
+	})
+}

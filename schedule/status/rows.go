@@ -16,6 +16,8 @@ const (
 	// maxRowSeries is how many rows have metrics of their own. It bounds the series that Prometheus
 	// stores, and the alerts that fire when all rows fail together.
 	maxRowSeries = 100
+	// maxInvalidRows is how many invalid rows the page lists.
+	maxInvalidRows = 100
 	// longRun is how long a row runs before it gets metrics, which the alerts about hanging runs need.
 	longRun = 10 * time.Minute
 )
@@ -96,15 +98,19 @@ func (v view) invalidRows() *invalidRows {
 		return nil
 	}
 	all := &invalidRows{Summary: countWithVerb(n, "row") + " invalid and will not run"}
-	if listed := len(v.rows.Invalid); listed < n {
-		all.Hint = fmt.Sprintf("Only the first %d of %d are listed and searched. Fix them to see more.",
-			listed, n)
-	}
 	words := strings.Fields(strings.ToLower(v.query))
+	found := 0
 	for _, r := range v.rows.Invalid {
-		if matches(words, r.Name, nil) {
+		if !matches(words, r.Name, r.Tags) {
+			continue
+		}
+		if found++; found <= maxInvalidRows {
 			all.Rows = append(all.Rows, bridge.InvalidRow{Name: excerpt(r.Name), Reason: excerpt(r.Reason)})
 		}
+	}
+	if found > maxInvalidRows {
+		all.Hint = fmt.Sprintf("Only the first %d of %d are listed. Search by name or tag for others.",
+			maxInvalidRows, found)
 	}
 	return all
 }

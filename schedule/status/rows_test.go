@@ -97,3 +97,23 @@ func TestOnlyAHundredRowsThatCanAlertHaveSeries(t *testing.T) {
 		}
 	})
 }
+
+func TestAnInvalidRowIsFoundByNameAndTagWithTheReasonOfItsSource(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		rows := []schedule.Job{row("valid", nightly, takes(0, nil))}
+		rows[0].Options = []schedule.JobOption{schedule.WithRowError(nil)}
+		for i := range 110 {
+			rows = append(rows, schedule.Job{Name: fmt.Sprintf("bad-%03d", i),
+				Options: []schedule.JobOption{schedule.WithTags(fmt.Sprint("customer-", i)),
+					schedule.WithZone(nil), schedule.WithRowError(errors.New("no zone " + markup))}})
+		}
+		a := f.replica("web-1", withRows(new(atomic.Bool), rows...))
+		a.Start()
+		f.until("00:00:10")
+		get(f, a.controls(), "/").says("110 invalid rows")
+		for _, target := range []string{"/?q=bad-109", "/?q=Customer-109", "/?job=bad-109"} {
+			get(f, a.controls(), target).says("bad-109", "no zone").
+				lacks(markup, "WithZone", "No job has", "bad-001")
+		}
+	})
+}

@@ -66,6 +66,8 @@ type message struct {
 	Name, URL, State, What, Why string
 	For                         template.HTML
 	Also                        *message // a further problem of the job
+
+	ofFailures bool // the message describes only job.failures
 }
 
 // problem returns why a job needs attention, or nil if the job is healthy.
@@ -101,7 +103,7 @@ func (v view) runProblem(j *job) *message {
 		m.State, m.What, m.For = statusNames[run.Status], "has been running for ", v.timer(startOf(run))
 		m.Why = v.describeOverdue(j, run, streak)
 	case len(streak) > 0:
-		m.State = statusNames[streak[0].Status]
+		m.State, m.ofFailures = statusNames[streak[0].Status], !overdue
 		m.What, m.Why = v.describeFailures(j, streak), v.explain(j, streak[0])
 		if n := v.missed[streak[0].At.UnixMilli()]; streak[0].Status == ledger.StatusMissed && n > 1 {
 			m.Why += " " + count(n-1, "other job") + " missed a tick at the same time."
@@ -207,8 +209,13 @@ func (v view) describeFailures(j *job, streak []ledger.TickStatus) string {
 		return "skipped its tick " + v.at(first.At)
 	case isLostWithData(first):
 		return "may not have run " + v.at(first.At)
+	case first.Status == ledger.StatusLost && startedLate(first):
+		return "lost the run that was due " + v.at(first.At)
 	case first.Status == ledger.StatusLost:
 		return "lost its run " + v.at(first.At)
+	case startedLate(first):
+		return "failed " + v.at(startOf(first).Truncate(time.Second)) + " " + runDetails(first) +
+			", due " + v.formatTime(first.At)
 	}
 	return "failed " + v.at(first.At) + " " + runDetails(first)
 }

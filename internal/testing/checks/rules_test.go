@@ -32,7 +32,7 @@ type pkg struct {
 // later ones. A package that is not listed belongs to the layer of its nearest parent directory.
 var layers = []string{
 	commandPath, "schedule/status", "schedule/sqlcheckpoint", "schedule/checkpointtest",
-	"schedule", "schedule/internal/source",
+	"internal/bulk", "schedule", "schedule/internal/source",
 	"schedule/internal/once",
 	"schedule/internal/recovery", "schedule/internal/ticklog", "schedule/internal/claim",
 	"schedule/internal/roster",

@@ -52,7 +52,7 @@ type runLine struct {
 type action struct {
 	*tool
 	client *redlock.Client
-	job    string // empty for refresh
+	job    string // empty for refresh and rerun-all
 }
 
 // acting returns a subcommand that calls do with a client under the operator's identity, and adds

@@ -45,6 +45,7 @@ type flags struct {
 	hold     string
 	duration time.Duration
 	interval time.Duration
+	filter   filter
 }
 
 // flagSet defines the flags. The usage text does not show the value from the environment, because
@@ -77,12 +78,13 @@ func (f *flags) flagSet() *flag.FlagSet {
 	set.Var((*durationFlag)(&f.maxTTL), "max-ttl",
 		"admit: the largest MaxTTL of any client of the nodes, a `duration`;\n"+
 			"can also lower a wrong value (default: the largest stored on the nodes)")
-	set.BoolVar(&f.yes, "yes", false, "free: release the lock; without -yes, free is a dry run")
+	set.BoolVar(&f.yes, "yes", false, "free, rerun-all: do it; without -yes, they are dry runs")
 	set.StringVar(&f.hold, "hold", "",
 		"free: release only if the lock still has this hold ID, shown by the dry run")
 	set.Var((*durationFlag)(&f.duration), "for",
 		"watch: how long, a `duration` (default: until interrupted)")
 	set.Var((*durationFlag)(&f.interval), "every", "watch: the polling interval, a `duration`")
+	f.filter.define(set)
 	return set
 }
 
@@ -173,7 +175,8 @@ func (t *tool) check() error {
 		return fmt.Errorf("%w: -max-ttl %v: must be between 1ms and %v", errUsage, t.maxTTL,
 			redlock.MaxTTL)
 	}
-	return errors.Join(checkAddrs(from, t.addrs), checkAddrs("-to", t.to), t.resolveJoining())
+	return errors.Join(checkAddrs(from, t.addrs), checkAddrs("-to", t.to), t.resolveJoining(),
+		t.filter.checkFor(t.command))
 }
 
 // resolveJoining replaces the names of the joining nodes with their entries in t.addrs, which have

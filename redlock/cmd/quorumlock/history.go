@@ -32,6 +32,7 @@ type tickLine struct {
 	Waiting     bool   `json:"waiting,omitempty"` // for its catch-up run
 	WaitsForRun bool   `json:"waits_for_run,omitempty"`
 	DroppedBy   string `json:"dropped_by,omitempty"`
+	Cause       string `json:"cause,omitempty"` // of a missed tick
 
 	Pause   *pauseLine `json:"pause,omitempty"`   // history, why: the job is paused now
 	Zone    string     `json:"zone,omitempty"`    // why: the tick is at the given time in this zone
@@ -104,7 +105,7 @@ func tickLineOf(job string, f ledger.TickStatus) tickLine {
 		Began: jsonTime(f.Began), Took: ms(f.Took), Error: f.Err, Attempt: f.Attempt, Token: f.Token,
 		Nodes: f.Nodes, Manual: f.Manual, Rerun: f.Rerun, FailedCalls: f.FailedCalls,
 		NextRetry: jsonTime(f.NextRetry), Waiting: f.Waiting, DroppedBy: f.DroppedBy,
-		WaitsForRun: f.WaitsForRun}
+		WaitsForRun: f.WaitsForRun, Cause: f.Cause.Name()}
 }
 
 // jsonTime formats a time for JSON output. The zero time becomes "".
@@ -134,6 +135,9 @@ func (t *tool) jobs(ctx context.Context) error {
 	t.out.table("JOB", "SCHEDULE (UTC)", "LAST TICK", "STATUS", "SEEN")
 	var paused []jobLine
 	for _, j := range jobs {
+		if !t.filter.hasJob(j.Name, j.Ticks) {
+			continue
+		}
 		line, at, last := jobLine{Job: j.Name, Schedule: j.Schedule, Seen: jsonTime(j.Seen)}, "-", "-"
 		if len(j.Ticks) > 0 {
 			tick := tickLineOf(j.Name, j.Ticks[0])

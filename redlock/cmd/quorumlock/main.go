@@ -26,7 +26,8 @@ const usage = `Usage: quorumlock [flags] COMMAND
   lists -to ADDRS  print the deploys that change the nodes to ADDRS while the service runs
   inspect NAME     show who holds a lock, for how long, and on which nodes
   watch NAME       print a line whenever a lock changes, until interrupted or -for has elapsed
-  jobs             list the scheduled jobs, each with its last tick, replica and status
+  jobs             list the scheduled jobs, each with its last tick, replica and status;
+                   -match and -status filter them
   history JOB      list the recent ticks of a job
   why JOB TIME     show the status of one tick, or else the nearest tick. TIME is 15:04 (today),
                    or any time that the page, a log or this command shows. Without a zone it is
@@ -38,6 +39,9 @@ const usage = `Usage: quorumlock [flags] COMMAND
   rerun JOB TIME   run a failed, lost, missed, skipped or paused tick again; TIME as for why.
                    If several ticks fit, rerun lists them and runs none.
                    run and rerun wait up to 20s for the run to start, but not for its result
+  rerun-all -since TIME
+                   rerun the missed ticks of all jobs, a few at a time, and list what failed;
+                   a dry run without -yes. See also -until, -match, -status and -parallel
   cancel JOB       cancel the context of the job's runs in progress, on all replicas
   drop JOB         drop the missed ticks that wait for a catch-up run; history lists them
   forget JOB       remove a deleted or renamed job from the list of jobs
@@ -90,9 +94,11 @@ var commands = map[string]command{
 	"lists":   {exactly(0), (*tool).lists, "lists takes no arguments; name the target with -to"},
 	"inspect": {exactly(1), (*tool).inspect, "inspect takes the name of one lock"},
 	"watch":   {exactly(1), (*tool).watch, "watch takes the name of one lock"},
-	"jobs":    {exactly(0), (*tool).jobs, "jobs takes no arguments"},
+	"jobs":    {exactly(0), (*tool).jobs, "jobs takes no arguments; filter with -match"},
 	"history": {exactly(1), (*tool).history, "history takes the name of one job"},
 	"why":     {jobAndTime, (*tool).why, "why takes a job and a time"},
+	"rerun-all": {exactly(0), acting((*action).rerunAll),
+		"rerun-all takes no arguments; select ticks with -since, -until, -match and -status"},
 	"pause": {func(n int) bool { return n >= 1 }, acting((*action).pause),
 		"pause takes the name of one job, and optionally a reason"},
 	"resume":  {exactly(1), acting((*action).resume), "resume takes the name of one job"},

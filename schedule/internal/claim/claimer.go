@@ -41,6 +41,8 @@ type Claimer struct {
 
 	peers peers
 	place place
+
+	Causes Causes // of missed ticks
 }
 
 // A result is the result of one try to claim a tick.

@@ -33,8 +33,9 @@ type LateClaim struct {
 func (c *Claimer) ClaimLate(ctx context.Context, newest Tick) *LateClaim {
 	ttl := claimTTL(max(newest.Grace, minLateGrace), c.Access.NodeTimeout, c.Access.MaxTTL)
 	sentAt := time.Now()
-	out := c.Access.Engine.Acquire(ctx,
-		c.newRequest(newest.ID(), newest.RecordTTL(), ttl, time.Time{}))
+	request := c.newRequest(newest.ID(), newest.RecordTTL(), ttl, time.Time{})
+	request.Token = c.Causes.addTo(request.Token)
+	out := c.Access.Engine.Acquire(ctx, request)
 	if out.Verdict != vote.Won {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -54,6 +55,7 @@ func (c *Claimer) AwaitSlot(
 	if err := ctx.Err(); err != nil {
 		return nil, c.NoQuorumError(ErrTickUndecided, t, bridge.Failure{Err: err}, "")
 	}
+	c.Causes.Note(t.At, ledger.CauseSlot)
 	return nil, c.NoQuorumError(ErrTickUndecided, t, bridge.Failure{}, "not sent to the nodes:"+
 		" no slot became free in time; raise the limit of concurrent runs, or add replicas")
 }

@@ -62,7 +62,8 @@ type Follower[R any] struct {
 
 // NewFollower returns a Follower without rows. It starts no goroutine.
 func NewFollower[R any](config Config[R]) *Follower[R] {
-	h := &health{log: config.Logger, now: config.Now, invalid: make(map[string]string)}
+	h := &health{log: config.Logger, now: config.Now,
+		invalid: make(map[string]bridge.InvalidRow)}
 	a := newAudit(config.Logger, config.Now)
 	f := &Follower[R]{config: config, health: h, audit: a, refresh: make(signal, 1),
 		table: table[R]{host: config.Host, health: h, audit: a, entries: make(map[string]entry)}}

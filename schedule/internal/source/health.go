@@ -37,10 +37,10 @@ type health struct {
 	downErr            error // lookupErr, unless one row may have caused it
 	failingSince       time.Time
 	warnedAt           time.Time
-	warned             bool                // a failure was logged, and its end was not
-	invalid            map[string]string   // the reason, by name
-	listed             []bridge.InvalidRow // the first of invalid; nil after a change
-	newlyInvalid       int                 // since the last load
+	warned             bool                         // a failure was logged, and its end was not
+	invalid            map[string]bridge.InvalidRow // by name
+	listed             []bridge.InvalidRow          // invalid, sorted; nil after a change
+	newlyInvalid       int                          // since the last load
 }
 
 // callEnded records the result of a load or a lookup.
@@ -91,7 +91,7 @@ var asReason = strings.NewReplacer("\n", "; ", redlock.ErrInvalid.Error()+": ", 
 
 // rowChanged adds to the number of rows, and records why a row is invalid, or with nil that it is
 // not. Each reason is logged once.
-func (h *health) rowChanged(name string, added int, err error) {
+func (h *health) rowChanged(name string, added int, tags []string, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.rows += added
@@ -104,10 +104,10 @@ func (h *health) rowChanged(name string, added int, err error) {
 		return
 	}
 	reason := safetext.ShortError(errors.New(asReason.Replace(err.Error()))).Error()
-	if reason == last {
+	h.invalid[name] = bridge.InvalidRow{Name: shortName(name), Reason: reason, Tags: tags}
+	if h.listed = nil; reason == last.Reason {
 		return
 	}
-	h.invalid[name], h.listed = reason, nil
 	if h.newlyInvalid++; h.newlyInvalid <= maxLoggedRows {
 		h.log.Warn("schedule: a row of the source is invalid and does not run; fix or delete it",
 			"job", safetext.Text(shortName(name)), "error", reason)
@@ -126,9 +126,8 @@ func (h *health) status() bridge.SourceStatus {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.listed == nil {
-		names := slices.Sorted(maps.Keys(h.invalid))
-		for _, name := range names[:min(len(names), bridge.MaxInvalidRows)] {
-			h.listed = append(h.listed, bridge.InvalidRow{Name: shortName(name), Reason: h.invalid[name]})
+		for _, name := range slices.Sorted(maps.Keys(h.invalid)) {
+			h.listed = append(h.listed, h.invalid[name])
 		}
 	}
 	status := bridge.SourceStatus{LoadedAt: h.loadedAt, Rows: h.rows, InvalidCount: len(h.invalid),

@@ -11,6 +11,7 @@ import (
 // A Host turns rows into jobs. Put, Keep, Stop and Deleted are called one at a time.
 type Host[R any] interface {
 	Name(row R) string
+	Tags(row R) []string
 	// Digest returns a hash of everything in the row that Put checks. It must be fast.
 	Digest(row R) uint64
 
@@ -141,7 +142,7 @@ func (t *table[R]) applyRow(call uint64, name string, rows []R, i int) {
 		t.audit.sinceChanged(name, time.Time{})
 		t.host.Stop(name)
 		t.host.Deleted(name)
-		t.health.rowChanged(name, -1, nil)
+		t.health.rowChanged(name, -1, nil, nil)
 	default:
 		err := errDuplicate
 		if i != duplicate {
@@ -158,7 +159,11 @@ func (t *table[R]) applyRow(call uint64, name string, rows []R, i int) {
 		if last.present {
 			added = 0
 		}
-		t.health.rowChanged(name, added, err)
+		var tags []string
+		if err != nil && i != duplicate {
+			tags = t.host.Tags(rows[i])
+		}
+		t.health.rowChanged(name, added, tags, err)
 	}
 	if t.entries[name] = next; !next.present && call == t.lastLoad {
 		delete(t.entries, name)

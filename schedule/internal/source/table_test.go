@@ -17,6 +17,7 @@ func (j *journal) Put(row string) error   { *j = append(*j, "+"+row); return nil
 func (j *journal) Stop(name string)       { *j = append(*j, "-"+name) }
 func (*journal) Since(string) time.Time   { return time.Time{} }
 func (*journal) HasTicks(string) bool     { return true }
+func (*journal) Tags(string) []string     { return nil }
 func (*journal) Keep(string)              {}
 func (*journal) Deleted(string)           {}
 func (*journal) Loaded()                  {}

@@ -1,0 +1,62 @@
+package ledger
+
+import (
+	"fmt"
+	"strings"
+)
+
+// A Cause is why a replica that tried to start a tick could not. The values are stored.
+type Cause uint8
+
+// The causes of a missed tick.
+const (
+	CauseUnknown Cause = iota
+	CauseSource
+	CauseSlot
+	CauseQuorum
+)
+
+var causes = map[Cause]struct{ name, text string }{
+	CauseSource: {"source", "the source of jobs could not be read"},
+	CauseSlot:   {"slot", "no slot became free in time"},
+	CauseQuorum: {"quorum", "too few nodes voted"},
+}
+
+// Name returns one word for programs, or "" if the cause is unknown.
+func (c Cause) Name() string { return causes[c].name }
+
+// Text returns a clause for people, or "" if the cause is unknown.
+func (c Cause) Text() string { return causes[c].text }
+
+// A CauseSpan says that consecutive ticks could not start for one cause.
+type CauseSpan struct {
+	Cause       Cause
+	First, Last int64 // scheduled times, in ms
+}
+
+const causeFormat = ".w%d-%d-%d"
+
+// AddTo returns an owner token with the span as its first suffix. A claim that closes ticks as
+// missed thereby stores their cause.
+func (s CauseSpan) AddTo(owner string) string {
+	rest := suffixesOf(owner)
+	span := fmt.Sprintf(causeFormat, s.Cause, s.First, s.Last-s.First)
+	return strings.TrimSuffix(owner, rest) + span + rest
+}
+
+// suffixesOf returns what follows the random part of an owner token.
+func suffixesOf(owner string) string {
+	random := owner[strings.LastIndexByte(owner, '/')+1:]
+	return strings.TrimLeftFunc(random, func(r rune) bool { return r != '.' })
+}
+
+// causeOf returns the cause that an owner token stores for the tick at a time in ms.
+func causeOf(owner string, at int64) Cause {
+	var cause Cause
+	var first, length int64
+	_, err := fmt.Sscanf(suffixesOf(owner), causeFormat, &cause, &first, &length)
+	if err != nil || at < first || at-first > length || cause.Name() == "" {
+		return CauseUnknown
+	}
+	return cause
+}

@@ -1,0 +1,41 @@
+package claim
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+)
+
+// Causes remembers why this replica last failed to start ticks of a job. That explains missed ticks
+// and decides nothing, so concurrent calls may lose a note.
+type Causes struct{ latest atomic.Pointer[causeNote] }
+
+type causeNote struct {
+	ledger.CauseSpan
+	ended bool // a tick has been decided since
+}
+
+// Note records why a try to start the tick with the given scheduled time has failed.
+func (c *Causes) Note(at time.Time, cause ledger.Cause) {
+	span := ledger.CauseSpan{Cause: cause, First: at.UnixMilli(), Last: at.UnixMilli()}
+	if old := c.latest.Load(); old != nil && old.Cause == cause && !old.ended {
+		span.First, span.Last = min(span.First, old.First), max(span.Last, old.Last)
+	}
+	c.latest.Store(&causeNote{CauseSpan: span})
+}
+
+// Decided records that a replica has taken a tick, so that a further failure starts a new span.
+func (c *Causes) Decided() {
+	if old := c.latest.Load(); old != nil && !old.ended {
+		c.latest.CompareAndSwap(old, &causeNote{old.CauseSpan, true})
+	}
+}
+
+// addTo returns the owner token of a late claim with the latest span, if there is one.
+func (c *Causes) addTo(token string) string {
+	if note := c.latest.Load(); note != nil {
+		return note.AddTo(token)
+	}
+	return token
+}
