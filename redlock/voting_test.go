@@ -200,6 +200,7 @@ func TestRealNodeWithoutAPermissionDoesNotVote(t *testing.T) {
 	t.Parallel()
 	f := onRealNodes(t, 1, redisproc.WithACL("user locks on >secret ~* &* +@all"))
 	c := f.admitted(redlock.Config{Addrs: []string{"redis://locks:secret@" + f.servers[0].Addr()}})
+	f.do([]int{0}, "HSET", "ql:h:-pttl", "token", "1") // only a name with an old counter needs PTTL
 	for _, rule := range []string{"-set", "-hget", "-hset", "-pttl", "-pexpire"} {
 		f.do([]int{0}, "ACL", "SETUSER", "locks", "+@all", rule)
 		if _, err := c.TryLock(t.Context(), rule); !errors.Is(err, redlock.ErrNoQuorum) {
