@@ -18,6 +18,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
@@ -28,8 +29,7 @@ import (
 // QUORUMLOCK_STANDBY_TICKS=100000, which is more than a day at one tick a second.
 const standbyTicks = 5000
 
-// Limits on the memory that refused ticks may retain. For comparison, gocron's elector hook retains
-// 28 bytes and one list entry per tick.
+// Limits on the memory that refused ticks may retain.
 const (
 	maxBytes   = 8    // per tick
 	maxObjects = 0.05 // per tick
@@ -110,6 +110,7 @@ func (s standby) watch(t *testing.T, ticks int) (samples []sample) {
 func (s standby) sample(t *testing.T, before sample) sample {
 	t.Helper()
 	cpu := cpuTime(t)
+	fakenode.DropCaches()
 	runtime.GC()
 	runtime.GC() // the second empties the pools
 	var stats runtime.MemStats

@@ -32,6 +32,13 @@ var idle struct {
 	list []*interpreter
 }
 
+// DropCaches frees the idle interpreters and their caches, for tests that measure the heap.
+func DropCaches() {
+	idle.Lock()
+	defer idle.Unlock()
+	idle.list = nil
+}
+
 // compiled holds the *lua.FunctionProto of each script, by SHA.
 var compiled sync.Map
 
