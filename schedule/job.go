@@ -89,7 +89,7 @@ func (j *job) logWarnings(log *slog.Logger) {
 // the times of a one-time job explicitly, so they are caught up even if the nodes never knew the
 // job. This reaches back only as far as the nodes are certain to keep the record of any run.
 func (j *job) prepareEnded(now time.Time) {
-	if _, oneTime := j.spec.Schedule.(gocron.OneTimeJobSchedule); !oneTime {
+	if !j.spec.IsOneTime() {
 		return
 	}
 	since := now.Add(-min(j.ticks.CatchUpWindow, claim.MinRecordTTL))

@@ -93,7 +93,7 @@ func (ps *parser) parseRow(r Job) (parsedJob, error) {
 
 // sinceOf returns the Since that applies to a row.
 func sinceOf(r Job, sp spec.Spec) time.Time {
-	if _, oneTime := sp.Schedule.(gocron.OneTimeJobSchedule); oneTime {
+	if sp.IsOneTime() {
 		return time.Time{}
 	}
 	return r.Since

@@ -3,8 +3,6 @@ package once
 import (
 	"time"
 
-	"github.com/go-co-op/gocron/v2"
-
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
@@ -67,7 +65,7 @@ func (p plan) initial() Checkpoint { return p.through(p.start(time.Time{})) }
 // precedes done says nothing about when the times have changed.
 func (p plan) start(done time.Time) time.Time {
 	since := wholeMs(p.since).Add(-time.Millisecond)
-	if _, oneTime := p.spec.Schedule.(gocron.OneTimeJobSchedule); !oneTime && !since.After(done) {
+	if !p.spec.IsOneTime() && !since.After(done) {
 		return p.added.Add(-p.delay)
 	}
 	return later(since, later(p.firstUse, p.added.Add(-maxReach)).Add(-p.delay))
