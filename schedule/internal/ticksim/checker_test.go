@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -74,6 +75,7 @@ type tickLog struct {
 	commitTimes map[commit]time.Time
 	holder      string // the owner token of the run lock that caused a skip
 	reasons     map[string]int
+	listedAt    time.Time // when a node first listed the tick as waiting
 
 	runs        []*attempt
 	resultNodes uint64    // the first nodes, up to a majority, that stored a run result
@@ -154,6 +156,24 @@ func (c *checker) onExecuted(i int, e fakenode.Executed) {
 		c.onResultWrite(i, e)
 	case e.Script == "commit" && e.Reply == "+":
 		c.onCommit(i, e)
+	case e.Script == "waiting" && c.sourced:
+		c.onWaiting(e)
+	}
+}
+
+// onWaiting records the ticks that a replica has listed as waiting. One call has the keys of
+// several jobs, and then a list for each.
+func (c *checker) onWaiting(e fakenode.Executed) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, list := range e.Args[len(e.Args)/2:] {
+		job := strings.TrimPrefix(e.Args[i], "ql:h:ql:job:")
+		for tick := range strings.FieldsSeq(list) {
+			at, _ := strconv.ParseInt(strings.TrimPrefix(tick, script.WaitsForRun), 10, 64)
+			if h := c.logOf(tickID{job, at}); h.listedAt.IsZero() {
+				h.listedAt = time.Now()
+			}
+		}
 	}
 }
 

@@ -216,7 +216,8 @@ func (c tickCheck) checkRowHadTime() {
 			if r.to.IsZero() || awake.Sub(r.to) <= staleFor {
 				hadTime = hadTime || anyTime || r.isDue(c.at) || c.isInheritedBy(r)
 				gotItBack = gotItBack || r.interval > 0 && c.hadEarlier(r) &&
-					(r.noSince || !c.sawTimeLost(p, c.at.Add(-r.offset), awake) || c.lossWentUnseen(r))
+					(r.noSince || !c.sawTimeLost(p, c.at.Add(-r.offset), awake) || c.lossWentUnseen(r) ||
+						c.wasListedUnaware(r))
 			}
 		}
 		if !hadTime && gotItBack {
@@ -242,6 +243,15 @@ func (c tickCheck) hadEarlier(r *row) bool {
 		slices.ContainsFunc(c.table.rows[r.name], func(old *row) bool {
 			return old.isDue(c.at.Add(old.offset - r.offset))
 		})
+}
+
+// wasListedUnaware reports whether the tick was listed as waiting while a live process had not seen
+// its row lose the time. The other processes follow that list.
+func (c tickCheck) wasListedUnaware(r *row) bool {
+	listed := c.h.listedAt
+	return !listed.IsZero() && slices.ContainsFunc(c.registrations, func(t *registration) bool {
+		return !t.by.goneBy(listed) && !c.sawTimeLost(t.by, c.at.Add(-r.offset), listed)
+	})
 }
 
 // sawTimeLost reports whether a process had received, before a time, that the row lost a period.
