@@ -41,6 +41,7 @@ var cases = []struct {
 	{"a job that ends its transaction fails", databases, testEndedTransaction},
 	{"a job can use savepoints", databases, testSavepoints},
 	{"a missing table is explained", databases, testMissingTable},
+	{"replicas can create the table at once", databases, testConcurrentCreation},
 	{"a wrong dialect is explained", databases, testWrongDialect},
 	{"a table can have a schema or be a keyword", databases, testTableNames},
 	{"a table that ignores case is explained", []string{"MariaDB"}, testCollation},

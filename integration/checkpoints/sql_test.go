@@ -112,9 +112,27 @@ func testMissingTable(f *fixture) {
 	f.wantError(err, "quorumlock_checkpoints")
 	f.wantError(err, "Store.Schema")
 	f.wantError(f.advance("job", f.unwantedWork), "Store.Schema")
-	f.exec(store.Schema())
+	must(f.T, store.CreateTable(f.ctx))
 	f.exec(store.Schema())
 	f.want(point(0), 0)
+}
+
+func testConcurrentCreation(f *fixture) {
+	const replicas = 4
+	f.db.SetMaxIdleConns(replicas)
+	for _, suffix := range "abcdefgh" {
+		store := f.configure(sqlcheckpoint.Config{Dialect: f.dialect, Table: f.table + string(suffix)})
+		var wg sync.WaitGroup
+		for range replicas {
+			wg.Go(func() {
+				if err := store.CreateTable(f.ctx); err != nil {
+					f.Error(err)
+				}
+			})
+		}
+		wg.Wait()
+		f.want(point(0), 0)
+	}
 }
 
 func testWrongDialect(f *fixture) {
@@ -126,10 +144,13 @@ func testWrongDialect(f *fixture) {
 		}
 		want := "Dialect is " + name + ", but the database needs " + names[f.dialect]
 		wrong := f.peer()
-		wrong.configure(sqlcheckpoint.Config{Dialect: dialect, Table: f.table})
+		store := wrong.configure(sqlcheckpoint.Config{Dialect: dialect, Table: f.table})
 		// SQLite understands the queries of the others, but not their locks.
 		if _, err := wrong.store.Load(f.ctx, jobs(1, point(1))); f.dialect != sqlcheckpoint.SQLite {
 			f.wantError(err, want)
+		}
+		if dialect == sqlcheckpoint.MySQL { // the others have the same table
+			f.wantError(store.CreateTable(f.ctx), want)
 		}
 		f.wantError(wrong.advance("job", f.unwantedWork), want)
 	}

@@ -1,4 +1,5 @@
-// Command invoices is the program of docs/exactly-once.md. It needs DATABASE_URL and REDIS_ADDR.
+// Command invoices is the program of docs/exactly-once.md. It needs DATABASE_URL, REDIS_ADDR and
+// the table from that guide.
 package main
 
 import (
@@ -20,13 +21,14 @@ import (
 
 func main() {
 	db := must(sql.Open("pgx", os.Getenv("DATABASE_URL")))
-	must(db.Exec(`CREATE TABLE IF NOT EXISTS invoices (since timestamptz, until timestamptz)`))
 	client := must(redlock.New(redlock.Config{Addrs: []string{os.Getenv("REDIS_ADDR")}}))
 	defer client.Close()
 
-	// 1. Create the store, and its table here or in a migration.
+	// 1. Create the store, and its table. For a migration, copy store.Schema() instead.
 	store := must(sqlcheckpoint.New(db, sqlcheckpoint.Config{Dialect: sqlcheckpoint.PostgreSQL}))
-	must(db.Exec(store.Schema()))
+	if err := store.CreateTable(context.Background()); err != nil {
+		log.Fatal(err)
+	}
 	// 2. Give the scheduler the store, and the job its option.
 	scheduler := must(schedule.New(client, schedule.WithCheckpoints(store)))
 	must(scheduler.Add("bill", gocron.DurationJob(10*time.Second), bill, schedule.WithExactlyOnce()))

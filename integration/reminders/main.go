@@ -24,7 +24,9 @@ func main() {
 	client := must(redlock.New(redlock.Config{Addrs: []string{os.Getenv("REDIS_ADDR")}}))
 	defer client.Close()
 	store := must(sqlcheckpoint.New(db, sqlcheckpoint.Config{Dialect: sqlcheckpoint.PostgreSQL}))
-	must(db.Exec(store.Schema()))
+	if err := store.CreateTable(context.Background()); err != nil {
+		log.Fatal(err)
+	}
 	scheduler := must(schedule.New(client,
 		schedule.WithSource(reminders, 20*time.Second), schedule.WithCheckpoints(store)))
 	scheduler.Start()

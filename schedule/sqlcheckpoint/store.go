@@ -67,12 +67,27 @@ func New(db *sql.DB, c Config) (*Store, error) {
 	return s, nil
 }
 
-// Schema returns the statement that creates the table unless it exists. Run it, or copy it into a
-// migration. The table has one row for each job, with times in Unix milliseconds.
+// Schema returns the statement that creates the table unless it exists. Copy it into a migration,
+// or call CreateTable. The table has one row for each job, with times in Unix milliseconds.
 func (s *Store) Schema() string {
 	return fmt.Sprintf("CREATE TABLE IF NOT EXISTS %s (job %s PRIMARY KEY,"+
 		" done_ms BIGINT NOT NULL, next_ms BIGINT NOT NULL)%s",
 		s.table, dialects[s.dialect].jobType, dialects[s.dialect].engine)
+}
+
+// CreateTable creates the table unless it exists. Several replicas may call it at once. It blocks
+// until the database answers or ctx ends.
+func (s *Store) CreateTable(ctx context.Context) error {
+	_, err := s.db.ExecContext(ctx, s.Schema())
+	if err != nil {
+		// Despite IF NOT EXISTS, PostgreSQL fails if a concurrent statement commits the table first.
+		_, err = s.db.ExecContext(ctx, s.Schema())
+	}
+	if err == nil {
+		return nil
+	}
+	return cmp.Or(s.dialectError(ctx, err),
+		fmt.Errorf("sqlcheckpoint: cannot create table %s: %w", s.table, err))
 }
 
 // MaxTransactions returns how many transactions the Store opens at once, or 0 if there is no limit.
@@ -90,23 +105,32 @@ func (s *Store) MaxTransactions() int {
 // table is wrong. It asks the database, because each driver has its own error types. The caller
 // must not hold a connection.
 func (s *Store) explain(ctx context.Context, action string, err error) error {
-	accepts := func(query string) bool {
-		return s.db.QueryRowContext(ctx, query).Scan(new(any)) == nil
-	}
-	own := dialects[s.dialect]
 	switch {
-	case !accepts("SELECT 1"): // the database is down, or ctx has ended
-	case !accepts(own.probe):
-		for _, other := range dialects {
-			if other != own && accepts(other.probe) {
-				return fmt.Errorf("sqlcheckpoint: Config.Dialect is %s, but the database needs %s: %w",
-					own.name, other.name, err)
-			}
+	case !s.accepts(ctx, "SELECT 1"): // the database is down, or ctx has ended
+	case !s.accepts(ctx, dialects[s.dialect].probe):
+		if wrong := s.dialectError(ctx, err); wrong != nil {
+			return wrong
 		}
-	case !accepts("SELECT count(job) + count(done_ms) + count(next_ms) FROM "+s.table+
+	case !s.accepts(ctx, "SELECT count(job) + count(done_ms) + count(next_ms) FROM "+s.table+
 		" WHERE 1 = 0") && ctx.Err() == nil:
-		return fmt.Errorf("sqlcheckpoint: cannot read table %s; create it with Store.Schema: %w",
-			s.table, err)
+		return fmt.Errorf("sqlcheckpoint: cannot read table %s; create it with Store.CreateTable or"+
+			" Store.Schema: %w", s.table, err)
 	}
 	return fmt.Errorf("sqlcheckpoint: cannot %s: %w", action, err)
+}
+
+// dialectError wraps err if the database has another dialect than the Store. Otherwise it is nil.
+func (s *Store) dialectError(ctx context.Context, err error) error {
+	own := dialects[s.dialect]
+	for _, other := range dialects {
+		if other != own && s.accepts(ctx, other.probe) {
+			return fmt.Errorf("sqlcheckpoint: Config.Dialect is %s, but the database needs %s: %w",
+				own.name, other.name, err)
+		}
+	}
+	return nil
+}
+
+func (s *Store) accepts(ctx context.Context, query string) bool {
+	return s.db.QueryRowContext(ctx, query).Scan(new(any)) == nil
 }
