@@ -261,3 +261,27 @@ func TestConflictingOptionsAreNamed(t *testing.T) {
 		}
 	})
 }
+
+func TestOneReplicaLogsAnInterruptedRun(t *testing.T) {
+	inBubble(t, func(s *service) {
+		var log strings.Builder
+		s.options = append(s.options, schedule.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+		s.define(s.added, "bill", every(20), takes(time.Minute, nil))
+		cutOff := s.client()
+		r, err := schedule.New(cutOff, schedule.WithCheckpoints(s))
+		s.must(err)
+		_, err = r.Add("bill", every(20), takes(time.Hour, errBroken), schedule.WithExactlyOnce())
+		s.must(err)
+		r.Start()
+		s.replicas = append(s.replicas, r)
+		until(20.5)
+		s.nodes.Node(0).Cut(cutOff)
+		s.start(2)
+		until(25)
+		s.stop()
+		s.wantCommits("bill", 20)
+		if got := strings.Count(log.String(), "run was interrupted"); got != 1 {
+			s.Errorf("got %d warnings of the interrupted run, want 1:\n%s", got, &log)
+		}
+	})
+}

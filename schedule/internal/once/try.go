@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/slots"
 )
@@ -85,6 +86,11 @@ func (l *loop) run(
 			l.noteProblem(t.At, cause, err.Error())
 		}
 		return l.nextPoll()
+	}
+	if last := runs.Find(t.At); !last.Began.IsZero() && last.Status != ledger.StatusDone &&
+		last.Status != ledger.StatusFailed {
+		l.warn("schedule: a run was interrupted before its commit; running the tick again",
+			"at", t.At, "replica", safetext.Text(last.Replica))
 	}
 	select {
 	case err = <-done:
