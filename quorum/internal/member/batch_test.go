@@ -15,7 +15,7 @@ func TestIdleWorkersAreReusedBriefly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		stopped := make(chan struct{})
-		w := newWorkers(stopped)
+		w := newWorkers(1, stopped)
 		run := func(duration time.Duration) <-chan string {
 			worker := make(chan string, 1)
 			w.run(func() {
@@ -44,6 +44,30 @@ func TestIdleWorkersAreReusedBriefly(t *testing.T) {
 		close(stopped)
 		synctest.Wait()
 		<-run(0) // releases are still sent after a stop
+	})
+}
+
+func TestOneWorkerForEachNodeStaysAfterABurst(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorkers(3, nil)
+		defer w.dismiss()
+		w.stay.Store(true)
+		for range 2 { // the workers of the first burst make room when they end
+			for range 10 {
+				w.run(func() { time.Sleep(time.Millisecond) })
+			}
+			used := make(map[string]bool)
+			for range 20 {
+				time.Sleep(time.Second)
+				w.run(func() { used[goroutineName()] = true })
+				synctest.Wait()
+			}
+			if len(used) > 3 {
+				t.Errorf("%d workers ran the occasional tasks, want at most 3", len(used))
+			}
+			time.Sleep(workerStay + 1)
+		}
 	})
 }
 

@@ -98,8 +98,8 @@ type Group struct {
 func NewGroup(
 	nodes []redisnode.Node, settings Settings, commands *command.Builder, stopped <-chan struct{},
 ) *Group {
-	g := &Group{workers: newWorkers(stopped), env: &env{settings: settings, commands: commands,
-		nodeKey: commands.Keys.Node(), created: time.Now(), stopped: stopped}}
+	g := &Group{workers: newWorkers(len(nodes), stopped), env: &env{settings: settings,
+		commands: commands, nodeKey: commands.Keys.Node(), created: time.Now(), stopped: stopped}}
 	if first := bits.TrailingZeros64(uint64(^settings.Joining)); first < len(nodes) {
 		_, g.connected = nodes[first].(interface{ Connecting() error })
 	}

@@ -12,7 +12,8 @@ const (
 	// nodes and miniredis often do not close their client.
 	workerIdleTimeout = 100 * time.Millisecond
 	// workerStay replaces workerIdleTimeout once a real server has passed a health check, so that an
-	// occasional lock finds a worker too.
+	// occasional lock finds a worker too. Only one worker for each node stays that long: idle workers
+	// take turns, so light traffic would otherwise keep all workers of a burst forever.
 	workerStay = time.Minute
 )
 
@@ -26,11 +27,13 @@ type workers struct {
 	stopped     <-chan struct{}
 	dismissed   chan struct{}
 	dismissOnce sync.Once
-	stay        atomic.Bool // see workerStay
+	stay        atomic.Bool   // see workerStay
+	staying     chan struct{} // has an element for each worker that stays
 }
 
-func newWorkers(stopped <-chan struct{}) *workers {
-	return &workers{idle: make(chan func()), stopped: stopped, dismissed: make(chan struct{})}
+func newWorkers(nodes int, stopped <-chan struct{}) *workers {
+	return &workers{idle: make(chan func()), stopped: stopped, dismissed: make(chan struct{}),
+		staying: make(chan struct{}, nodes)}
 }
 
 // dismiss ends the idle workers, when the group is closed or garbage collected. After Close the
@@ -51,14 +54,23 @@ func (w *workers) run(task func()) {
 func (w *workers) work(task *func()) {
 	timeout := time.NewTimer(workerIdleTimeout)
 	defer timeout.Stop()
+	idleFor := workerIdleTimeout
+	defer func() {
+		if idleFor == workerStay {
+			<-w.staying
+		}
+	}()
 	for {
 		(*task)()
 		*task = nil
-		if w.stay.Load() {
-			timeout.Reset(workerStay)
-		} else {
-			timeout.Reset(workerIdleTimeout)
+		if idleFor != workerStay && w.stay.Load() {
+			select {
+			case w.staying <- struct{}{}:
+				idleFor = workerStay
+			default:
+			}
 		}
+		timeout.Reset(idleFor)
 		select {
 		case *task = <-w.idle:
 		case <-timeout.C:
