@@ -98,7 +98,7 @@ func TestTimeoutsHoldWithDefaultRedisClients(t *testing.T) {
 	t.Logf("%d goroutines before, %d after 1,000 more calls", before, goroutines.count())
 	each(f, 3, f.Nodes, (*Node).Unpause)
 	f.unlock(f.lockWithin(4*ttl, c, "after"))
-	goroutines.waitForAtMost(before + 5) // plus one for each node's connection
+	goroutines.waitForAtMost(before + 2*5) // plus each node's connection and idle worker
 }
 
 // defaultRedisClients returns go-redis clients with default options, as a user would create them.
