@@ -242,7 +242,7 @@ func (c *Claimer) decide(
 				"most nodes have restarted since the tick was due, or have dropped its record")}}
 		}
 		return result{err: c.NoQuorumError(ErrTickUndecided, t, f,
-			"nodes that did not answer may have a commit of the tick")}
+			"nodes that did not answer, or have restarted, may have committed the tick")}
 	case out.Early > 0:
 		return result{err: c.RoundError(ErrTickTooEarly, t, out, "due in "+out.Early.String()),
 			wait: out.Early}
