@@ -91,12 +91,12 @@ func (c tickCheck) exceedsCatchUp(r *attempt) bool {
 			break
 		}
 	}
-	later := 0
-	for _, at := range r.job.due(c.at, decided.Add(-min(r.job.graceOrDefault(), r.job.every))) {
+	later, expired := 0, decided.Add(-min(r.job.graceOrDefault(), r.job.every))
+	for _, at := range r.job.due(c.at, expired) {
 		claimed := slices.Collect(maps.Values(c.logOf(tickID{c.id.job, at.UnixMilli()}).commitTimes))
 		// The tick may be from an earlier schedule than that of the replica which ran it.
 		if c.wasCurrent(r.job.every, at) && !slices.ContainsFunc(claimed, r.began.After) &&
-			!c.waitsForRun(r.job, at) {
+			!c.waitsForRun(r.job, at) && !c.wasMovedFromAfter(at, expired) {
 			later++
 		}
 	}

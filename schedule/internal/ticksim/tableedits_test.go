@@ -50,6 +50,15 @@ func (c tickCheck) isInheritedBy(r *row) bool {
 	})
 }
 
+// wasMovedFromAfter reports whether the tick at a time was due after limit with a former offset.
+// Its Grace then counts from that former time.
+func (l timeline) wasMovedFromAfter(at, limit time.Time) bool {
+	return l.sourced && slices.ContainsFunc(l.registrations, func(t *registration) bool {
+		former := at.Add(t.row.offset)
+		return former.After(limit) && t.from.Before(former) && t.job.isDue(former)
+	})
+}
+
 // counterpart returns the tick with the row's other offset. A row has at most two.
 func (c tickCheck) counterpart(r *row) (_ tickID, ok bool) {
 	for _, other := range c.table.rows[r.name] {
