@@ -138,18 +138,31 @@ func (c tickCheck) canKnow(t *registration, period time.Time) bool {
 	})
 }
 
-// looksEnabledAgain reports whether two versions that processes received in a row, between old and
-// that of t, differ only in a Since after the tick. The edits between them went unseen.
+// looksEnabledAgain reports whether two versions, between old and that of t, differ only in a Since
+// after the tick, and the edits between them reached neither t's process nor the nodes.
 func (c tickCheck) looksEnabledAgain(old *row, t *registration, at time.Time) bool {
+	known := []*row{old} // each may be the last version that was known
 	for _, next := range c.registrations {
-		if next.row.from.After(old.from) && !next.row.from.After(t.row.from) {
-			if next.row.times == old.times && next.row.since.After(latest(at, old.since)) {
-				return true
-			}
-			old = next.row
+		if next.row.from.Before(known[len(known)-1].from) || next.row.from.After(t.row.from) {
+			continue
 		}
+		if slices.ContainsFunc(known, func(r *row) bool {
+			return next.row.times == r.times && next.row.since.After(latest(at, r.since))
+		}) {
+			return true
+		}
+		if next.by == t.by || c.couldAnnounce(next) {
+			known = nil
+		}
+		known = append(known, next.row)
 	}
 	return false
+}
+
+// couldAnnounce reports whether a process reached the nodes when it received a version.
+func (c *checker) couldAnnounce(t *registration) bool {
+	return !during(slices.Concat(t.by.faults, c.outages, c.nodeFaults),
+		t.from.Add(-reconnectTime), t.from.Add(time.Second))
 }
 
 // lossWentUnseen reports whether the row had the period before it got it back in r, and no healthy
@@ -161,9 +174,7 @@ func (c tickCheck) lossWentUnseen(r *row) bool {
 		case t.row.name != r.name || !t.row.from.Before(r.from):
 		case t.job.isDue(period.Add(t.row.offset)):
 			had[t.by] = true
-		case !t.row.hasPeriod(period) && (had[t.by] || t.row.state == "") &&
-			!during(slices.Concat(t.by.faults, c.outages, c.nodeFaults),
-				t.from.Add(-reconnectTime), t.from.Add(time.Second)):
+		case !t.row.hasPeriod(period) && (had[t.by] || t.row.state == "") && c.couldAnnounce(t):
 			clear(had)
 		}
 	}
