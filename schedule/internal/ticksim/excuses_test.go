@@ -48,7 +48,7 @@ var (
 	noResultPromised = newExcuse("unreported: a run that promised no result",
 		"The replica crashed during a run that has `WithHistory(0)`, or `OverlapAllow`")
 	neverStarted = newExcuse("unreported: a run that promised no result, and never started",
-		"The replica crashed during a run that has `WithHistory(0)`, or `OverlapAllow`")
+		"or just before such a run")
 	possiblyPaused = newExcuse("unreported: the outcome of Pause or Resume was not known",
 		"An error that says \"outcome unknown\" promises nothing.")
 	jobGone = newExcuse("unreported: no replica had the job with this schedule for long enough",
