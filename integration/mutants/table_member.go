@@ -26,8 +26,8 @@ var memberMutants = []Mutant{
 		File:    "quorum/internal/member/sender.go",
 		Old:     "if r.sent {\n\t\treturn false",
 		New:     "if false {\n\t\treturn false",
-		Package: "./redlock",
-		Run:     "UnderLoadReleasedLocks",
+		Package: "./quorum",
+		Run:     "^(TestReleaseOfAMinorityWakesNoWaiter|TestFailedAttemptReleasesOnlyLateGrants)$",
 	},
 	{
 		Name:    "requests about a key are reordered",

@@ -301,7 +301,7 @@ var scheduleMutants = []Mutant{
 		Rule:    "IsLeader asks a majority of the nodes at each tick",
 		File:    "schedule/elector_tick.go",
 		Old:     "case got.Verdict == vote.HoldKept && lock.Remaining() > 0:",
-		New:     "case lock.Remaining() > 0:",
+		New:     "case got.Verdict == vote.HoldKept || lock.Remaining() > 0:",
 		Package: "./schedule/internal/ticksim",
 		Run:     "^TestElectors$",
 	},

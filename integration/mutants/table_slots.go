@@ -54,7 +54,7 @@ var slotMutants = []Mutant{
 		Old:     "pool.HasTickAfter(j.name, t.At)",
 		New:     "false",
 		Package: "./schedule",
-		Run:     "^(TestCatchUpRunDoesNotMakeAWaitingTickSkip)$",
+		Run:     "^(TestCatchUpOfAReloadedJobDoesNotMakeAWaitingTickSkip)$",
 	},
 	{
 		Name:    "queue for slots: a tick behind its own run starts without a slot",
