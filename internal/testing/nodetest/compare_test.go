@@ -188,6 +188,10 @@ func (f *fixture) jobText(newest int) string {
 	if err != nil {
 		f.Fatal(err)
 	}
+	// The commit of a request leaves the node's time as its mark, which shows once the hash is gone.
+	// All other times in this comparison are long past.
+	recent := time.Duration(longToken)*time.Microsecond + time.Hour
+	job.Since, job.KeptSince = min(job.Since, recent), min(job.KeptSince, recent)
 	job.Time, job.ScheduleSince, job.LockTTL = 0, 0, min(job.LockTTL, 1)
 	return fmt.Sprintf("%+v", job)
 }
