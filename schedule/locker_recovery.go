@@ -95,19 +95,33 @@ func (r *lockerRecovery) pass() {
 		r.tickLog.FlushMissed()
 		return
 	}
+	ctx, cancel := r.untilClientCloses()
+	defer cancel()
 	r.update(bound)
 	if r.clock.Correct(); !r.clock.Synced() {
-		r.clock.Sync(context.Background())
+		r.clock.Sync(ctx)
 	}
 	wait := recovery.MaxPassInterval
 	if r.clock.Synced() { // a local clock that is ahead would close ticks within their Grace
 		r.verifyNewJobs()
 		jobs := r.scannableJobs()
-		wait = r.scanner.Pass(context.Background(), jobs)
-		r.announcer.AnnounceIfDue(context.Background(),
-			func() []*recovery.Job { return r.storedJobs(jobs) })
+		wait = r.scanner.Pass(ctx, jobs)
+		r.announcer.AnnounceIfDue(ctx, func() []*recovery.Job { return r.storedJobs(jobs) })
 	}
 	time.AfterFunc(wait, r.pass)
+}
+
+// untilClientCloses returns a context that ends when the client starts closing.
+func (r *lockerRecovery) untilClientCloses() (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() {
+		select {
+		case <-r.access.Done:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
 }
 
 // update drops the jobs that were removed or have a new schedule, and starts to track new jobs.

@@ -3,12 +3,15 @@ package schedule
 import (
 	"log/slog"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
@@ -160,6 +163,33 @@ func TestBoundLockerMakesNoFalseReports(t *testing.T) {
 		f.untilMinute(20)
 		for _, e := range f.missed.all() {
 			t.Errorf("reported: %v", e.Err)
+		}
+	})
+}
+
+// synctest fails the test if the pass still sleeps after its batch of announcements.
+func TestClosingTheClientEndsTheLockersPass(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		node := fakenode.New("node:6379")
+		client := clientOn(t, node)
+		defer client.Close()
+		p := (&fleet{T: t}).lockerReplicaOn(client, "a")
+		defer p.stop()
+		p.job("job", everyMinute(), time.Minute, 0)
+		p.bind()
+		p.Start()
+		announced := make(chan struct{})
+		signal := sync.OnceFunc(func() { close(announced) })
+		node.OnExecuted(func(e fakenode.Executed) {
+			if e.Script == script.Announce.Name {
+				signal()
+			}
+		})
+		select {
+		case <-announced:
+		case <-time.After(time.Hour):
+			t.Error("the Locker did not announce its job")
 		}
 	})
 }
