@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"os/exec"
 	"regexp"
@@ -85,7 +84,7 @@ func TestSurfaceOfTheCommand(t *testing.T) {
 	addrs := strings.Fields(os.Getenv("NODES"))
 	all, down := shell{t, addrs}, shell{t, addrs[3:]}
 	client, err := redlock.New(redlock.Config{Addrs: addrs, TTL: 10 * time.Minute,
-		NodeTimeout: 10 * time.Second, Logger: slog.New(slog.DiscardHandler)})
+		NodeTimeout: 10 * time.Second})
 	must(t, err)
 	defer client.Close()
 	client.Nodes(t.Context()) // the first contact starts the quarantine of new nodes
@@ -177,7 +176,8 @@ func failOnce(t *testing.T, client *redlock.Client, job string) (time.Time, func
 	scheduler, err := schedule.New(client)
 	must(t, err)
 	stop := sync.OnceFunc(func() { must(t, scheduler.Shutdown(context.Background())) })
-	at := time.Now().UTC().Truncate(time.Second).Add(3 * time.Second)
+	// A new job has no tick before Start, so leave a stalled machine time to get there.
+	at := time.Now().UTC().Truncate(time.Second).Add(10 * time.Second)
 	daily := gocron.CronJob(at.Format("5 4 15 * * *"), true)
 	_, err = scheduler.Add(job, daily,
 		func(ctx context.Context, tick schedule.Tick) error {
@@ -189,6 +189,7 @@ func failOnce(t *testing.T, client *redlock.Client, job string) (time.Time, func
 		schedule.WithAttempts(2), schedule.WithGrace(time.Minute))
 	must(t, err)
 	scheduler.Start()
+	t.Logf("started %v before the tick", time.Until(at))
 	for deadline := at.Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		tick, err := schedule.Why(t.Context(), client, job, at)
 		if tick.Fate == schedule.FateFailed {
