@@ -38,7 +38,7 @@ type PauseRecord struct {
 
 	// IgnoredBy is the Identity of a replica that has recently run the job and does not support
 	// pauses, or empty if the history shows none. Such a replica runs the ticks that it wins, so
-	// upgrade it; see CHANGELOG.md. ReadJobs checks only the job's newest tick.
+	// upgrade it; see docs/upgrading.md. ReadJobs checks only the job's newest tick.
 	IgnoredBy string
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// The page's programs are integration/customers and integration/reminders.
+// The page's programs are customers and reminders in integration/examples.
 
 func reschedule(ctx context.Context, db *sql.DB, client *redlock.Client, job, when string) error {
 	_, err := db.ExecContext(ctx,

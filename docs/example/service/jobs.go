@@ -32,7 +32,8 @@ func addJobs(scheduler *schedule.Scheduler, shop shop) error {
 		schedule.WithRetry(3, 10*time.Second), schedule.WithCatchUp(1, time.Hour))
 
 	// Invoices must not wait a day, so the job runs late if it was missed, and restarts if its
-	// replica crashes. That is safe because the job is idempotent.
+	// replica crashes. That is safe because the job is idempotent. A job that writes to a SQL
+	// database should use schedule.WithExactlyOnce instead.
 	add("invoices", gocron.CronJob("0 3 * * *", false), time.Hour, shop.writeInvoices,
 		schedule.WithCatchUp(1, 12*time.Hour), schedule.WithAttempts(3))
 

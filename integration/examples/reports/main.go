@@ -1,20 +1,5 @@
 // Command reports is a service in which customers schedule reports and reminders over HTTP. The
-// schedules are rows in PostgreSQL, and you can run any number of replicas. docs/database.md
-// explains the code.
-//
-//	export DATABASE_URL=postgres://user:password@127.0.0.1/reports QUORUMLOCK_ADDRS=127.0.0.1:6379
-//	psql $DATABASE_URL -f schema.sql
-//	go run .
-//
-//	acme=127.0.0.1:8080/customers/acme
-//	curl -X PUT $acme/reports/sales -d title=Sales -d 'crontab=0 9 * * MON' -d zone=Europe/Berlin
-//	curl -X PUT $acme/reminders/call -d 'title=Call Ada' -d due=2040-01-31T09:00:00Z
-//	curl -X DELETE $acme/reports/sales
-//	curl $acme/inbox
-//
-// PUT creates or edits. The status page is at /jobs/. LISTEN sets another address,
-// QUORUMLOCK_PREFIX the prefix of the Redis keys, and USAGE_CRONTAB when usage is recorded.
-// The service has no login, so put yours in front.
+// schedules are rows in PostgreSQL, and you can run any number of replicas. README.md says how.
 package main
 
 import (
@@ -55,7 +40,7 @@ func main() {
 func run(ctx context.Context) error {
 	url, addrs := os.Getenv("DATABASE_URL"), os.Getenv("QUORUMLOCK_ADDRS")
 	if url == "" || addrs == "" {
-		return errors.New("set DATABASE_URL and QUORUMLOCK_ADDRS; go doc has an example")
+		return errors.New("set DATABASE_URL and QUORUMLOCK_ADDRS; README.md has an example")
 	}
 	db, err := sql.Open("pgx", url) // the primary: a standby may return an old row
 	if err != nil {

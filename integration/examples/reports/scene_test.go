@@ -127,9 +127,9 @@ func (s *scene) saveLog() {
 	for _, l := range s.lines("") {
 		log = append(log, l.from.addr+" "+l.text+"\n"...)
 	}
-	s.check(os.MkdirAll("../../out", 0o777))
+	s.check(os.MkdirAll("../../../out", 0o777))
 	file := "out/reports-" + s.Name() + ".log"
-	s.check(os.WriteFile("../../"+file, log, 0o666))
+	s.check(os.WriteFile("../../../"+file, log, 0o666))
 	s.Log("the replicas' log is in", file)
 }
 
