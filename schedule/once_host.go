@@ -45,6 +45,7 @@ func inTransaction(
 	return func(ctx context.Context, tick Tick) error {
 		return j.Call(ctx, once.Run{At: tick.At, Manual: tick.Manual, Rerun: tick.Rerun,
 			Work: func(txCtx context.Context, previous time.Time) error {
+				defer keepPanicStack()
 				tick.Previous = previous
 				return safeRunError(run(&runContext{Context: txCtx, lockCtx: ctx}, tick))
 			}})

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime/debug"
 	"sync/atomic"
 	"time"
 
@@ -83,7 +82,7 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		var stack []byte
 		if v := recover(); v != nil {
 			event.Err = errors.New("schedule: run panicked: " + safetext.Text(fmt.Sprint(v)))
-			stack = debug.Stack()
+			stack = panicStack(v)
 		}
 		event.Took = time.Since(began)
 		untrack()
