@@ -1,20 +1,20 @@
 package mutants
 
-// sqlMutants change the store of checkpoints. Their tests need PostgreSQL.
+// sqlMutants change the store of checkpoints. Their tests need PostgreSQL and MariaDB.
 var sqlMutants = []Mutant{
 	{
 		Name:    "the SQL store moves any checkpoint",
 		Rule:    "a tick's work runs only if the checkpoint is the expected one",
-		File:    "schedule/sqlcheckpoint/advance.go",
-		Old:     "} else if n == 0 {",
-		New:     "} else if n < 0 {",
+		File:    "schedule/sqlcheckpoint/session.go",
+		Old:     "n == 0 {",
+		New:     "n < 0 {",
 		Package: "./integration/checkpoints",
 		Run:     "^TestStores$/PostgreSQL/only_the_expected",
 	},
 	{
 		Name:    "the SQL store commits after the job's ROLLBACK",
 		Rule:    "Advance succeeds only if its own transaction has committed",
-		File:    "schedule/sqlcheckpoint/advance.go",
+		File:    "schedule/sqlcheckpoint/transaction.go",
 		Old:     `"RELEASE "+savepoint`,
 		New:     `"SELECT 1"`,
 		Package: "./integration/checkpoints",
@@ -23,9 +23,9 @@ var sqlMutants = []Mutant{
 	{
 		Name:    "the SQL store waits for a locked row",
 		Rule:    "a blocked job holds no connection",
-		File:    "schedule/sqlcheckpoint/advance.go",
-		Old:     " SKIP LOCKED",
-		New:     "",
+		File:    "schedule/sqlcheckpoint/postgres.go",
+		Old:     "'lock_timeout', '10'",
+		New:     "'lock_timeout', '0'",
 		Package: "./integration/checkpoints",
 		Run:     "^TestStores$/PostgreSQL/blocked_jobs",
 	},
@@ -37,5 +37,41 @@ var sqlMutants = []Mutant{
 		New:     "pool",
 		Package: "./integration/checkpoints",
 		Run:     "^TestStores$/PostgreSQL/small_pool",
+	},
+	{
+		Name:    "the SQL store revives a deleted checkpoint",
+		Rule:    "a row that the upsert inserts does not count as moved",
+		File:    "schedule/sqlcheckpoint/postgres.go",
+		Old:     `WHERE done_ms = $4 AND next_ms = $5`,
+		New:     ``,
+		Package: "./integration/checkpoints",
+		Run:     "^TestStores$/PostgreSQL/only_the_expected",
+	},
+	{
+		Name:    "the SQL store leaves autocommit on",
+		Rule:    "writes after a deadlock never commit",
+		File:    "schedule/sqlcheckpoint/mysql.go",
+		Old:     ` autocommit = 0,`,
+		New:     ``,
+		Package: "./integration/checkpoints",
+		Run:     "^TestStores$/MariaDB$/deadlock",
+	},
+	{
+		Name:    "the SQL store takes a deadlock for a commit",
+		Rule:    "later writes commit only if the job has committed the checkpoint",
+		File:    "schedule/sqlcheckpoint/mysql.go",
+		Old:     ` && s.rollbacks == s.countRollbacks(ctx)`,
+		New:     ``,
+		Package: "./integration/checkpoints",
+		Run:     "^TestStores$/MariaDB$/deadlock",
+	},
+	{
+		Name:    "the SQL store returns a guarded connection",
+		Rule:    "the pool never gets a connection without autocommit",
+		File:    "schedule/sqlcheckpoint/mysql.go",
+		Old:     `= 'RELEASE'`,
+		New:     `= 'NO_CHAIN'`,
+		Package: "./integration/checkpoints",
+		Run:     "^TestStores$/MariaDB.sqlx/unchanged",
 	},
 }

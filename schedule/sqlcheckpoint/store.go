@@ -24,6 +24,16 @@ type Config struct {
 	// Isolation is the level of the jobs' transactions. The default is the database's. A tick
 	// commits exactly once at any level.
 	Isolation sql.IsolationLevel
+
+	// Begin gives jobs the transaction of a library such as sqlx or bun. It is nil, or a
+	//
+	//	func(context.Context) (context.Context, Transaction, error)
+	//
+	// that begins a transaction on the Store's database. The job's context has the values of the
+	// returned one, so put your own transaction there. The function also chooses the isolation
+	// level: leave Isolation unset. New checks the type, because with a field of a function type,
+	// Configs could not be compared.
+	Begin any
 }
 
 // A Store is a schedule.CheckpointStore. It is safe for concurrent use, and needs no Close.
@@ -32,6 +42,7 @@ type Store struct {
 	dialect   Dialect
 	table     string // quoted
 	isolation sql.IsolationLevel
+	custom    *beginFunc // Config.Begin, or nil
 	gate      *gate
 }
 
@@ -57,11 +68,16 @@ func New(db *sql.DB, c Config) (*Store, error) {
 		errs = append(errs,
 			fmt.Errorf("Config.Isolation is %d: use a level of package sql", c.Isolation))
 	}
+	custom, err := c.beginFunc()
+	if err != nil {
+		errs = append(errs, err)
+	}
 	if errs != nil {
 		return nil, fmt.Errorf("sqlcheckpoint: New: %w: %w", redlock.ErrInvalid, errors.Join(errs...))
 	}
 	s := &Store{
 		db: db, dialect: c.Dialect, table: c.Dialect.quoteTable(c.Table), isolation: c.Isolation,
+		custom: custom,
 	}
 	s.gate = newGate(func() int { return cmp.Or(s.MaxTransactions(), math.MaxInt) })
 	return s, nil
@@ -75,15 +91,16 @@ func (s *Store) Schema() string {
 		s.table, dialects[s.dialect].jobType, dialects[s.dialect].engine)
 }
 
-// CreateTable creates the table unless it exists. Several replicas may call it at once. It blocks
-// until the database answers or ctx ends.
+// CreateTable creates the table unless it exists, in which case it needs no privilege to create
+// one. Several replicas may call it at once. It blocks until the database answers or ctx ends.
 func (s *Store) CreateTable(ctx context.Context) error {
 	_, err := s.db.ExecContext(ctx, s.Schema())
-	if err != nil {
-		// Despite IF NOT EXISTS, PostgreSQL fails if a concurrent statement commits the table first.
-		_, err = s.db.ExecContext(ctx, s.Schema())
-	}
 	if err == nil {
+		return nil
+	}
+	// Despite IF NOT EXISTS, the statement fails without the privilege, on a standby, and on
+	// PostgreSQL if a concurrent statement commits the table first.
+	if s.accepts(ctx, dialects[s.dialect].probe) && s.hasTable(ctx) {
 		return nil
 	}
 	return cmp.Or(s.dialectError(ctx, err),
@@ -111,8 +128,7 @@ func (s *Store) explain(ctx context.Context, action string, err error) error {
 		if wrong := s.dialectError(ctx, err); wrong != nil {
 			return wrong
 		}
-	case !s.accepts(ctx, "SELECT count(job) + count(done_ms) + count(next_ms) FROM "+s.table+
-		" WHERE 1 = 0") && ctx.Err() == nil:
+	case !s.hasTable(ctx) && ctx.Err() == nil:
 		return fmt.Errorf("sqlcheckpoint: cannot read table %s; create it with Store.CreateTable or"+
 			" Store.Schema: %w", s.table, err)
 	}
@@ -129,6 +145,11 @@ func (s *Store) dialectError(ctx context.Context, err error) error {
 		}
 	}
 	return nil
+}
+
+func (s *Store) hasTable(ctx context.Context) bool {
+	return s.accepts(ctx,
+		"SELECT count(job) + count(done_ms) + count(next_ms) FROM "+s.table+" WHERE 1 = 0")
 }
 
 func (s *Store) accepts(ctx context.Context, query string) bool {

@@ -17,10 +17,31 @@ import (
 
 func TestNewNamesEachInvalidField(t *testing.T) {
 	t.Parallel()
-	_, err := New(nil, Config{Table: "a b", Isolation: -1})
-	for _, want := range []string{"database is nil", "Dialect", "Table", "Isolation"} {
+	_, err := New(nil, Config{Table: "a b", Isolation: -1, Begin: func() {}})
+	for _, want := range []string{"database is nil", "Dialect", "Table", "Isolation", "Begin"} {
 		if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want ErrInvalid with %q", err, want)
+		}
+	}
+}
+
+func TestNewChecksBegin(t *testing.T) {
+	t.Parallel()
+	type named beginFunc
+	begin := func(context.Context) (context.Context, Transaction, error) { return nil, nil, nil }
+	for i, tc := range []struct {
+		config Config
+		want   error
+	}{
+		{Config{Begin: begin}, nil},
+		{Config{Begin: named(begin)}, nil},
+		{Config{Begin: named(nil), Isolation: sql.LevelSerializable}, nil},
+		{Config{Begin: begin, Isolation: sql.LevelSerializable}, redlock.ErrInvalid},
+		{Config{Begin: "BEGIN"}, redlock.ErrInvalid},
+	} {
+		tc.config.Dialect = MySQL
+		if _, err := New(new(sql.DB), tc.config); !errors.Is(err, tc.want) {
+			t.Errorf("case %d: got %v, want %v", i, err, tc.want)
 		}
 	}
 }

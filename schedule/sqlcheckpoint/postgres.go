@@ -1,0 +1,60 @@
+package sqlcheckpoint
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// postgresMove returns a row if it has moved the checkpoint of job $1 from ($2, $3) to ($4, $5).
+//
+// It is an upsert, because an UPDATE scans the table or its index. Under SERIALIZABLE, that scan
+// would conflict with the ticks of other jobs. A row that it inserts does not count as moved.
+//
+// It also lowers two timeouts to $6 ms until the transaction ends: for a replica that stalls
+// between statements, and for one that stalls while it reads rows. PostgreSQL 11 lacks the latter.
+const postgresMove = `WITH settings AS (
+	SELECT current_setting('lock_timeout') AS lock_timeout, set_config('lock_timeout', '10', true),
+		set_config('idle_in_transaction_session_timeout', least($6::bigint, nullif(1000 * extract(
+			epoch FROM current_setting('idle_in_transaction_session_timeout')::interval
+		), 0))::bigint::text, true),
+		CASE WHEN current_setting('tcp_user_timeout', true) IS NOT NULL THEN set_config(
+			'tcp_user_timeout',
+			least($6::bigint, nullif(current_setting('tcp_user_timeout')::bigint, 0))::text, true
+		) END
+), moved AS (
+	INSERT INTO %s AS stored (job, done_ms, next_ms)
+	SELECT $1::text, $2::bigint, $3::bigint FROM settings
+	ON CONFLICT (job) DO UPDATE SET done_ms = $4, next_ms = $5
+	WHERE stored.done_ms = $2 AND stored.next_ms = $3
+	RETURNING done_ms, next_ms
+)
+SELECT set_config('lock_timeout', lock_timeout, true) FROM settings, moved
+WHERE done_ms = $4 AND next_ms = $5`
+
+// A postgresSession needs no guard: after an error, PostgreSQL refuses all further statements.
+type postgresSession struct{ ender }
+
+func (s postgresSession) move(ctx context.Context, m move) error {
+	err := execRow(ctx, s.tx(), fmt.Sprintf(postgresMove, m.table), m.job,
+		m.from.Done.UnixMilli(), m.from.Next.UnixMilli(), m.to.Done.UnixMilli(), m.to.Next.UnixMilli(),
+		timeLeft(ctx, time.Millisecond))
+	// lock_not_available, or serialization_failure because the row has just changed
+	if hasSQLState(err, "55P03") || hasSQLState(err, "40001") {
+		return sql.ErrNoRows
+	}
+	return err
+}
+
+// hasSQLState reports whether a driver's error has one of PostgreSQL's error codes.
+func hasSQLState(err error, code string) bool {
+	var coded interface{ SQLState() string }
+	if errors.As(err, &coded) {
+		return coded.SQLState() == code
+	}
+	return err != nil && strings.Contains(err.Error(), "SQLSTATE") &&
+		strings.Contains(err.Error(), code)
+}

@@ -1,0 +1,89 @@
+package sqlcheckpoint
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// savepoint is set before the job's work. It is gone if anything has ended the transaction.
+	savepoint = "SAVEPOINT quorumlock_savepoint"
+
+	// rollbackWait is how long a rollback may take before the driver's context is canceled.
+	rollbackWait = driverWait / 4
+)
+
+// A transaction is one try of a tick. Only abort may be called concurrently with other methods.
+type transaction struct {
+	session session
+	jobCtx  context.Context
+	cancel  context.CancelFunc // ends the context with which the driver began
+	ending  sync.Once
+	aborted atomic.Bool // abort has returned, so no statement hangs
+}
+
+// start moves the checkpoint and sets the savepoint. Its errors are those of session.move.
+func (t *transaction) start(ctx context.Context, m move) error {
+	if err := t.session.move(ctx, m); err != nil {
+		return err
+	}
+	_, err := t.session.tx().ExecContext(ctx, savepoint)
+	return err
+}
+
+// finish commits the transaction if the job has succeeded and left it open. Commit alone would
+// report success after the job has sent ROLLBACK as a statement.
+func (t *transaction) finish(ctx context.Context, jobErr error) error {
+	_, err := t.session.tx().ExecContext(ctx, "RELEASE "+savepoint)
+	ended := err != nil && ctx.Err() == nil &&
+		(errors.Is(err, sql.ErrTxDone) || strings.Contains(strings.ToLower(err.Error()), "savepoint"))
+	switch {
+	case ended && jobErr != nil: // the job's error may be the cause, such as a deadlock on MySQL
+		return fmt.Errorf("%w (%w)", jobErr, errEnded)
+	case ended:
+		if mysql, ok := t.session.(*mysqlSession); ok && mysql.neverRolledBack(ctx) {
+			// A statement such as TRUNCATE has committed the checkpoint. The tick will not run again,
+			// so a rollback would lose the job's later writes.
+			return errors.Join(errEnded, t.commit())
+		}
+		return errEnded
+	case jobErr != nil:
+		return jobErr
+	case ctx.Err() != nil:
+		return fmt.Errorf("sqlcheckpoint: the transaction was rolled back: %w", ctx.Err())
+	case err != nil:
+		return fmt.Errorf("sqlcheckpoint: the job returned nil, but its transaction has failed;"+
+			" check that it returns every SQL error and closes its Rows: %w", err)
+	}
+	return t.commit()
+}
+
+func (t *transaction) commit() error {
+	err := sql.ErrTxDone // if abort was first
+	if t.ending.Do(func() { err = t.session.commit() }); err != nil {
+		return fmt.Errorf("sqlcheckpoint: commit: %w", errors.Join(err, t.jobCtx.Err()))
+	}
+	return nil
+}
+
+// rollback ends the transaction unless it has ended.
+func (t *transaction) rollback() {
+	t.ending.Do(func() { t.session.rollback(t.jobCtx) })
+	t.cancel()
+}
+
+// abort rolls back while the job may still be running. It blocks as long as a statement hangs.
+func (t *transaction) abort() {
+	if _, ok := t.session.tx().(sqlTx); ok {
+		defer time.AfterFunc(rollbackWait, t.cancel).Stop()
+		t.rollback()
+	}
+	t.cancel()
+	t.aborted.Store(true)
+}
