@@ -1,0 +1,27 @@
+module github.com/quorumlock/quorumlock/schedule/pgxcheckpoint
+
+go 1.26.0
+
+// Users ignore this line and get the version required below; .ci/install builds with that one.
+replace github.com/quorumlock/quorumlock => ../..
+
+require (
+	github.com/jackc/pgx/v5 v5.13.0
+	github.com/quorumlock/quorumlock v0.0.0-20261228034026-246f446b82ba
+)
+
+require (
+	github.com/cespare/xxhash/v2 v2.3.0 // indirect
+	github.com/go-co-op/gocron/v2 v2.23.2 // indirect
+	github.com/google/uuid v1.6.0 // indirect
+	github.com/jackc/pgpassfile v1.0.0 // indirect
+	github.com/jackc/pgservicefile v0.0.0-20240606120523-5a60cdf6a761 // indirect
+	github.com/jackc/puddle/v2 v2.2.3 // indirect
+	github.com/jonboulle/clockwork v0.5.0 // indirect
+	github.com/redis/go-redis/v9 v9.23.0 // indirect
+	github.com/robfig/cron/v3 v3.0.1 // indirect
+	go.uber.org/atomic v1.12.0 // indirect
+	golang.org/x/sync v0.22.0 // indirect
+	golang.org/x/sys v0.48.0 // indirect
+	golang.org/x/text v0.41.0 // indirect
+)
