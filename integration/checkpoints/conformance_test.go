@@ -1,6 +1,7 @@
 package checkpoints
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,10 +16,35 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
+// stores lists the ways to get a store. Before version 1.21, PgBouncer needs their parameters.
+var stores = map[string]struct {
+	start          func(*testing.T) server
+	driver, params string
+	library        library
+}{
+	"PostgreSQL":    {start: startPostgreSQL},
+	"pq":            {start: startPostgreSQL, driver: "postgres", library: withSQLX},
+	"pgxcheckpoint": {start: startPostgreSQL, library: withPgx},
+	"PgBouncer":     {start: startPgBouncer, params: "&default_query_exec_mode=simple_protocol"},
+	"PgBouncer+pq":  {start: startPgBouncer, params: "&binary_parameters=yes", driver: "postgres"},
+	"PgBouncer+pgx": {start: startPgBouncer, params: "&default_query_exec_mode=exec",
+		library: withPgx},
+	"MariaDB":      {start: startMariaDB},
+	"MariaDB+sqlx": {start: startMariaDB, library: withSQLX},
+	"SQLite":       {start: startSQLite},
+	"SQLite+sqlx":  {start: startSQLite, library: withSQLX},
+	"memory":       {start: func(*testing.T) server { return server{} }},
+}
+
 var (
-	all       = []string{"PostgreSQL", "MariaDB", "SQLite", "memory"}
-	databases = []string{"PostgreSQL", "MariaDB", "SQLite"}
-	rowLocks  = []string{"PostgreSQL", "MariaDB", "memory"}
+	direct     = []string{"PostgreSQL", "pq", "pgxcheckpoint"}
+	postgreSQL = append([]string{"PgBouncer", "PgBouncer+pq", "PgBouncer+pgx"}, direct...)
+	mariaDB    = []string{"MariaDB", "MariaDB+sqlx"}
+	sessions   = slices.Concat(direct, mariaDB) // a connection keeps its settings
+	servers    = slices.Concat(postgreSQL, mariaDB)
+	rowLocks   = append([]string{"memory"}, servers...)
+	databases  = append([]string{"SQLite", "SQLite+sqlx"}, servers...)
+	all        = append([]string{"memory"}, databases...)
 )
 
 // cases lists each behavior, and the stores that have it.
@@ -42,24 +68,33 @@ var cases = []struct {
 	{"a job can use savepoints", databases, testSavepoints},
 	{"a missing table is explained", databases, testMissingTable},
 	{"replicas can create the table at once", databases, testConcurrentCreation},
-	{"a wrong dialect is explained", databases, testWrongDialect},
+	{"a wrong dialect is explained", []string{"PostgreSQL", "MariaDB", "SQLite"}, testWrongDialect},
 	{"a table can have a schema or be a keyword", databases, testTableNames},
 	{"a table that ignores case is explained", []string{"MariaDB"}, testCollation},
-	{"an implicit commit is noticed", []string{"MariaDB"}, testImplicitCommit},
-	{"an ignored error is explained", []string{"PostgreSQL"}, testIgnoredError},
-	{"the server ends a frozen transaction", []string{"PostgreSQL"}, testIdleTimeout},
+	{"an existing table needs no privilege", sessions, testExistingTable},
+	{"a wrong result of Begin is explained", []string{"MariaDB"}, testBadBegin},
+	{"an implicit commit is noticed and loses no write", mariaDB, testImplicitCommit},
+	{"an ignored error is explained", postgreSQL, testIgnoredError},
+	{"writes after a deadlock do not commit", mariaDB, testDeadlock},
+	{"writes after a conflict do not commit", []string{"SQLite"}, testConflict},
+	{"the pool gets its connection back unchanged", databases, testUnchangedConnection},
+	{"serializable jobs do not conflict", postgreSQL, testSerializableJobs},
+	{"the server ends a frozen transaction", servers, testIdleTimeout},
+	{"a stricter timeout of the server stays", sessions, testStricterTimeout},
+	{"the server ends a frozen reader", []string{"PostgreSQL", "pq"}, testFrozenReader},
+	{"a silent connection does not outlast the context", sessions, testSilentConnection},
+	{"the end of the context ends a slow query", direct, testSlowQuery},
+	{"a panic is logged with its stack", []string{"PostgreSQL"}, testPanicStack},
 	{"GORM writes through a pool of pgx", []string{"PostgreSQL"}, testGORM},
 }
 
 func TestStores(t *testing.T) {
 	t.Parallel()
-	for name, start := range map[string]func(*testing.T) server{
-		"PostgreSQL": startPostgreSQL, "MariaDB": startMariaDB, "SQLite": startSQLite,
-		"memory": func(*testing.T) server { return server{} },
-	} {
+	for name, store := range stores {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := start(t)
+			s := store.start(t)
+			s.driver, s.url, s.library = cmp.Or(store.driver, s.driver), s.url+store.params, store.library
 			for _, c := range cases { // one at a time, because SQLite has one writer
 				if slices.Contains(c.stores, name) {
 					t.Run(c.name, func(t *testing.T) { c.test(newFixture(t, s)) })
@@ -164,9 +199,7 @@ func testRace(f *fixture) {
 }
 
 func testCancel(f *fixture) {
-	if f.db != nil {
-		f.db.SetMaxOpenConns(1)
-	}
+	f.limit(1)
 	ctx, cancel := context.WithCancel(f.ctx)
 	resume := f.stall(ctx, "job")
 	cancel()
@@ -189,9 +222,7 @@ func testOpenTransaction(f *fixture) {
 
 func testBlockedJobs(f *fixture) {
 	frozen, blocked := f.peer(), f.load(jobs(8, point(1)))
-	if f.db != nil {
-		f.db.SetMaxOpenConns(1)
-	}
+	f.limit(1)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for job := range blocked {

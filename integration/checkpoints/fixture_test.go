@@ -10,9 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgxpool"
+
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
-	"github.com/quorumlock/quorumlock/schedule/sqlcheckpoint"
 )
 
 type checkpoints = map[string]schedule.Checkpoint
@@ -23,7 +24,8 @@ type fixture struct {
 	server
 	ctx    context.Context
 	store  schedule.CheckpointStore
-	db     *sql.DB // nil for the in-memory store
+	db     *sql.DB       // nil for the in-memory store
+	pool   *pgxpool.Pool // beneath db, for pgxcheckpoint
 	table  string
 	writes *atomic.Int32 // of the in-memory store
 }
@@ -35,29 +37,27 @@ func newFixture(t *testing.T, s server) *fixture {
 	if s.driver == "" {
 		f.store = checkpointtest.New()
 	} else {
-		f.db = s.open(t)
-		f.exec(f.configure(sqlcheckpoint.Config{Dialect: s.dialect, Table: f.table}).Schema())
+		must(t, f.connect(defaultConnections).CreateTable(ctx))
 		f.exec("CREATE TABLE " + f.table + "_writes (n INT)")
 	}
 	f.load(checkpoints{"job": point(1)})
 	return f
 }
 
-// configure replaces the fixture's store.
-func (f *fixture) configure(c sqlcheckpoint.Config) *sqlcheckpoint.Store {
-	store, err := sqlcheckpoint.New(f.db, c)
-	must(f.T, err)
-	f.store = store
-	return store
+// defaultConnections is more than any test needs.
+const defaultConnections = 20
+
+// limit replaces the pool and the store, so that the replica has n connections.
+func (f *fixture) limit(n int) {
+	if f.db != nil {
+		f.connect(n)
+	}
 }
 
 // peer returns another replica, with its own pool.
 func (f *fixture) peer() *fixture {
 	peer := *f
-	if f.db != nil {
-		peer.db = f.open(f.T)
-		peer.configure(sqlcheckpoint.Config{Dialect: f.dialect, Table: f.table})
-	}
+	peer.limit(defaultConnections)
 	return &peer
 }
 
@@ -91,7 +91,7 @@ func (f *fixture) write(ctx context.Context) error {
 	if f.db == nil {
 		return checkpointtest.OnCommit(ctx, func() { f.writes.Add(1) })
 	}
-	_, err := sqlcheckpoint.Tx(ctx).ExecContext(ctx, "INSERT INTO "+f.table+"_writes VALUES (1)")
+	_, err := jobTx(ctx).ExecContext(ctx, "INSERT INTO "+f.table+"_writes VALUES (1)")
 	return err
 }
 

@@ -3,6 +3,9 @@ package checkpoints
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"os"
+	"strings"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -21,7 +24,7 @@ func testSharedConnection(f *fixture) {
 	f.load(checkpoints{"": {Done: firstUse, Next: firstUse}})
 	nodes := redlocktest.Start(f.T, 1)
 	for _, replica := range []*fixture{f.peer(), f.peer()} {
-		replica.db.SetMaxOpenConns(1)
+		replica.limit(1)
 		source := func(ctx context.Context, _ ...string) (rows []schedule.Job, _ error) {
 			for i := range reminders {
 				rows = append(rows, schedule.Job{
@@ -44,6 +47,33 @@ func testSharedConnection(f *fixture) {
 	eventually(f.T, func() error {
 		if n := f.committedWrites(); n < reminders {
 			return fmt.Errorf("got %d writes, want %d", n, reminders)
+		}
+		return nil
+	})
+}
+
+func panickingJob(context.Context, schedule.Tick) error { panic("a bug") }
+
+// The store calls the job on another goroutine than the one that logs the panic.
+func testPanicStack(f *fixture) {
+	log, err := os.CreateTemp(f.TempDir(), "log")
+	must(f.T, err)
+	defer log.Close()
+	client, err := redlocktest.Start(f.T, 1).Client(
+		redlock.Config{Logger: slog.New(slog.NewTextHandler(log, nil))})
+	must(f.T, err)
+	s, err := schedule.New(client, schedule.WithCheckpoints(f.store))
+	must(f.T, err)
+	_, err = s.Add("bill", gocron.DurationJob(time.Second), panickingJob, schedule.WithExactlyOnce())
+	must(f.T, err)
+	s.Start()
+	defer s.Shutdown(f.ctx)
+	eventually(f.T, func() error {
+		text, _ := os.ReadFile(log.Name())
+		for _, want := range []string{"run panicked: a bug", "panickingJob"} {
+			if !strings.Contains(string(text), want) {
+				return fmt.Errorf("the log lacks %q:\n%s", want, text)
+			}
 		}
 		return nil
 	})

@@ -1,6 +1,7 @@
 package checkpoints
 
 import (
+	"context"
 	"database/sql"
 	"errors"
 	"os"
@@ -12,6 +13,7 @@ import (
 
 	_ "github.com/go-sql-driver/mysql"
 	_ "github.com/jackc/pgx/v5/stdlib"
+	_ "github.com/lib/pq"
 
 	"github.com/quorumlock/quorumlock/integration/internal/postgres"
 	"github.com/quorumlock/quorumlock/schedule/sqlcheckpoint"
@@ -21,13 +23,15 @@ import (
 type server struct {
 	dialect             sqlcheckpoint.Dialect
 	driver, url, schema string
+	network, addr       string // as in url
+	library             library
 }
 
 // open returns a new pool.
 func (s server) open(t *testing.T) *sql.DB {
 	db, err := sql.Open(s.driver, s.url)
 	must(t, err)
-	t.Cleanup(func() { must(t, db.Close()) })
+	t.Cleanup(func() { _ = db.Close() }) // fails if the server has closed a connection
 	return db
 }
 
@@ -39,14 +43,28 @@ func missing(t *testing.T, reason any) {
 	t.Skip(reason)
 }
 
-func startPostgreSQL(t *testing.T) server {
-	s, err := postgres.New(t.Context())
-	if errors.Is(err, postgres.ErrNotInstalled) {
+// startProcess starts PostgreSQL, a standby or PgBouncer for the duration of a test.
+func startProcess(
+	t *testing.T, start func(context.Context) (*postgres.Server, error),
+) *postgres.Server {
+	s, err := start(t.Context())
+	if errors.Is(err, postgres.ErrNotInstalled) || errors.Is(err, postgres.ErrNoBouncer) {
 		missing(t, err)
 	}
 	must(t, err)
 	t.Cleanup(func() { must(t, s.Close()) })
-	return server{sqlcheckpoint.PostgreSQL, "pgx", s.URL(), "public"}
+	return s
+}
+
+func postgresServer(s *postgres.Server) server {
+	return server{dialect: sqlcheckpoint.PostgreSQL, driver: "pgx", schema: "public",
+		url: s.URL(), network: "tcp", addr: s.Addr()}
+}
+
+func startPostgreSQL(t *testing.T) server { return postgresServer(startProcess(t, postgres.New)) }
+
+func startPgBouncer(t *testing.T) server {
+	return postgresServer(startProcess(t, startProcess(t, postgres.New).Bouncer))
 }
 
 // startMariaDB starts a server without accounts, on a socket in a private directory.
@@ -72,7 +90,8 @@ func startMariaDB(t *testing.T) server {
 			t.Logf("MariaDB's log:\n%s", text)
 		}
 	})
-	s := server{sqlcheckpoint.MySQL, "mysql", "root@unix(" + socket + ")/app", "app"}
+	s := server{dialect: sqlcheckpoint.MySQL, driver: "mysql", schema: "app",
+		url: "root@unix(" + socket + ")/app", network: "unix", addr: socket}
 	eventually(t, s.open(t).Ping)
 	return s
 }
@@ -82,7 +101,7 @@ func startSQLite(t *testing.T) server {
 		missing(t, "SQLite needs -tags libsqlite3 (Debian: apt-get install libsqlite3-dev)")
 	}
 	url := filepath.Join(t.TempDir(), "app.db") + "?_journal_mode=WAL&_busy_timeout=5000"
-	return server{sqlcheckpoint.SQLite, "sqlite3", url, "main"}
+	return server{dialect: sqlcheckpoint.SQLite, driver: "sqlite3", url: url, schema: "main"}
 }
 
 // patience limits each wait for something that must happen.
@@ -100,7 +119,7 @@ func eventually(t *testing.T, try func() error) {
 	}
 }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

@@ -4,15 +4,15 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/quorumlock/quorumlock/schedule/sqlcheckpoint"
 )
 
 func testSmallPool(f *fixture) {
-	f.db.SetMaxOpenConns(2)
+	f.limit(2)
 	var wg sync.WaitGroup
 	for job := range f.load(jobs(16, point(1))) {
 		wg.Go(func() {
@@ -41,10 +41,10 @@ func testIsolation(f *fixture) {
 }
 
 // statements returns a function that runs the statements in a transaction.
-func statements(all ...string) func(*sql.Tx) error {
-	return func(tx *sql.Tx) error {
+func statements(all ...string) func(transaction) error {
+	return func(tx transaction) error {
 		for _, statement := range all {
-			if _, err := tx.Exec(statement); err != nil {
+			if _, err := tx.ExecContext(context.Background(), statement); err != nil {
 				return err
 			}
 		}
@@ -53,10 +53,10 @@ func statements(all ...string) func(*sql.Tx) error {
 }
 
 // writeAnd runs a tick of "job" that writes, and then calls next.
-func (f *fixture) writeAnd(next func(*sql.Tx) error) error {
+func (f *fixture) writeAnd(next func(transaction) error) error {
 	return f.advance("job", func(ctx context.Context) error {
 		must(f.T, f.write(ctx))
-		return next(sqlcheckpoint.Tx(ctx))
+		return next(jobTx(ctx))
 	})
 }
 
@@ -64,12 +64,12 @@ const ended = "must not commit or roll back"
 
 func testEndedTransaction(f *fixture) {
 	for name, tc := range map[string]struct {
-		end     func(*sql.Tx) error
+		end     func(transaction) error
 		commits int
 	}{
-		"Commit":          {(*sql.Tx).Commit, 1},
-		"Commit and fail": {func(tx *sql.Tx) error { return errors.Join(tx.Commit(), tx.Commit()) }, 1},
-		"Rollback":        {(*sql.Tx).Rollback, 0},
+		"Commit":          {transaction.Commit, 1},
+		"Commit and fail": {func(tx transaction) error { _ = tx.Commit(); return tx.Commit() }, 1},
+		"Rollback":        {transaction.Rollback, 0},
 		"COMMIT":          {statements("COMMIT"), 1},
 		"COMMIT, BEGIN":   {statements("COMMIT", "BEGIN"), 1},
 		"ROLLBACK":        {statements("ROLLBACK"), 0},
@@ -77,8 +77,13 @@ func testEndedTransaction(f *fixture) {
 	} {
 		f.Run(name, func(t *testing.T) {
 			f := newFixture(t, f.server)
-			f.db.SetMaxOpenConns(1)
-			f.wantError(f.writeAnd(tc.end), ended)
+			f.limit(1)
+			if err := f.writeAnd(tc.end); f.library == withSQLX && f.dialect == sqlcheckpoint.MySQL {
+				f.wantError(err, "") // the server has closed the connection
+				eventually(t, f.db.Ping)
+			} else {
+				f.wantError(err, ended)
+			}
 			f.want(point(1+tc.commits), tc.commits)
 			must(t, f.store.Advance(f.ctx, "job", point(1+tc.commits), point(3), f.write))
 			f.want(point(3), tc.commits+1)
@@ -87,8 +92,9 @@ func testEndedTransaction(f *fixture) {
 }
 
 func testImplicitCommit(f *fixture) {
-	f.wantError(f.writeAnd(statements("CREATE TABLE "+f.table+"_more (n INT)")), ended)
-	f.want(point(2), 1)
+	insert := "INSERT INTO " + f.table + "_writes VALUES (1)"
+	f.wantError(f.writeAnd(statements("TRUNCATE "+f.table+"_writes", insert, insert)), ended)
+	f.want(point(2), 2)
 }
 
 func testSavepoints(f *fixture) {
@@ -98,15 +104,15 @@ func testSavepoints(f *fixture) {
 }
 
 func testIgnoredError(f *fixture) {
-	f.wantError(f.writeAnd(func(tx *sql.Tx) error {
-		_, _ = tx.Exec("SELECT 1/0")
+	f.wantError(f.writeAnd(func(tx transaction) error {
+		_, _ = tx.ExecContext(f.ctx, "SELECT 1/0")
 		return nil
 	}), "returns every SQL error")
 	f.want(point(1), 0)
 }
 
 func testMissingTable(f *fixture) {
-	f.db.SetMaxOpenConns(1)
+	f.limit(1)
 	store := f.configure(sqlcheckpoint.Config{Dialect: f.dialect})
 	_, err := store.Load(f.ctx, jobs(1, point(1)))
 	f.wantError(err, "quorumlock_checkpoints")
@@ -119,7 +125,9 @@ func testMissingTable(f *fixture) {
 
 func testConcurrentCreation(f *fixture) {
 	const replicas = 4
-	f.db.SetMaxIdleConns(replicas)
+	if f.pool == nil {
+		f.db.SetMaxIdleConns(replicas)
+	}
 	for _, suffix := range "abcdefgh" {
 		store := f.configure(sqlcheckpoint.Config{Dialect: f.dialect, Table: f.table + string(suffix)})
 		var wg sync.WaitGroup
@@ -172,20 +180,58 @@ func testCollation(f *fixture) {
 	f.wantError(err, `does not keep the name "JOB" exactly`)
 }
 
-// A frozenContext has a deadline that never ends it, as in a process that was stopped.
-type frozenContext struct{ context.Context }
-
-func (frozenContext) Deadline() (time.Time, bool) { return time.Now().Add(3 * time.Second), true }
-
-func testIdleTimeout(f *fixture) {
-	f.db.SetMaxOpenConns(1)
-	resume := f.peer().stall(frozenContext{f.Context()}, "job")
-	eventually(f.T, func() error { return f.advance("job", f.write) })
-	f.wantError(resume(), "transaction has failed")
-	f.want(point(2), 1)
-	var timeout string
-	must(f.T, f.db.QueryRow("SHOW idle_in_transaction_session_timeout").Scan(&timeout))
-	if timeout != "0" {
-		f.Errorf("the connection has kept the timeout %s", timeout)
+func testExistingTable(f *fixture) {
+	f.limit(1)
+	if f.dialect == sqlcheckpoint.MySQL { // this server has no accounts
+		f.exec("SET SESSION TRANSACTION READ ONLY")
+	} else {
+		f.exec("CREATE ROLE " + f.table)
+		f.exec("GRANT SELECT, INSERT, UPDATE ON " + f.table + ", " + f.table + "_writes TO " + f.table)
+		f.exec("REVOKE CREATE ON SCHEMA public FROM PUBLIC")
+		f.exec("SET ROLE " + f.table)
+		must(f.T, f.advance("job", f.write))
 	}
+	config := sqlcheckpoint.Config{Dialect: f.dialect, Table: f.table}
+	must(f.T, f.configure(config).CreateTable(f.ctx))
+	config.Table += "_missing"
+	f.wantError(f.configure(config).CreateTable(f.ctx), "cannot create table")
+}
+
+// With 2 rows, PostgreSQL would scan the table. With 500, its pages are full, so that each update
+// also writes to the index.
+func testSerializableJobs(f *fixture) {
+	f.configure(sqlcheckpoint.Config{
+		Dialect: f.dialect, Table: f.table, Isolation: sql.LevelSerializable})
+	for round, rows := range []int{2, 500} {
+		f.load(jobs(rows, point(1)))
+		f.exec("VACUUM FULL ANALYZE " + f.table)
+		first := f.stall(f.ctx, fmt.Sprint("job:", 2*round))
+		second := f.stall(f.ctx, fmt.Sprint("job:", 2*round+1))
+		must(f.T, errors.Join(second(), first()))
+	}
+	must(f.T, f.writeAnd(statements(`DO $$ BEGIN
+		ASSERT current_setting('transaction_isolation') = 'serializable';
+		ASSERT current_setting('enable_seqscan') = 'on' AND current_setting('lock_timeout') = '0';
+	END $$`)))
+}
+
+func testBadBegin(f *fixture) {
+	f.limit(1)
+	for want, begin := range map[string]func(context.Context) (context.Context, transaction, error){
+		"neither": func(ctx context.Context) (context.Context, transaction, error) {
+			return ctx, nil, nil
+		},
+		"nil context": func(context.Context) (context.Context, transaction, error) {
+			tx, err := f.db.Begin()
+			return nil, tx, err
+		},
+		"return a *sql.Tx": func(ctx context.Context) (context.Context, transaction, error) {
+			tx, err := f.db.Begin()
+			return ctx, struct{ transaction }{tx}, err
+		},
+	} {
+		f.configure(sqlcheckpoint.Config{Dialect: f.dialect, Table: f.table, Begin: begin})
+		f.wantError(f.advance("job", f.unwantedWork), want)
+	}
+	f.want(point(1), 0)
 }

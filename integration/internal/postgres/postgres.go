@@ -28,6 +28,7 @@ const timeout = time.Minute
 // A Server is one PostgreSQL server with default settings. It is not safe for concurrent use.
 type Server struct {
 	bin, dir, password string
+	program            []string // with its arguments
 	port               *loopback.Port
 	stop               func(os.Signal) // ends the process and waits for it; nil before Start
 }
@@ -45,8 +46,31 @@ func findPrograms() (string, error) {
 }
 
 // New creates a database and starts its server. After an error, nothing is left behind.
-func New(ctx context.Context) (_ *Server, err error) {
-	s := &Server{password: rand.Text()}
+func New(ctx context.Context) (*Server, error) {
+	return create(ctx, rand.Text(), func(s *Server) error {
+		if err := s.writeFile("password", s.password); err != nil {
+			return err
+		}
+		_, err := s.output(ctx, "initdb", "-D", "data", "-U", "bench", "--pwfile", "password",
+			"--auth", "scram-sha-256", "--no-sync", "-E", "UTF8")
+		return err
+	})
+}
+
+// Standby starts a streaming standby of s. The query "SELECT pg_promote()" promotes it.
+func (s *Server) Standby(ctx context.Context) (*Server, error) {
+	return create(ctx, s.password, func(standby *Server) error {
+		_, err := standby.output(ctx, "pg_basebackup", "-D", "data", "-d", s.URL(),
+			"--write-recovery-conf", "--no-sync", "--checkpoint=fast")
+		return err
+	})
+}
+
+// create starts a server, after prepare has filled its directory.
+func create(
+	ctx context.Context, password string, prepare func(*Server) error,
+) (_ *Server, err error) {
+	s := &Server{password: password}
 	if s.bin, err = findPrograms(); err != nil {
 		return nil, err
 	}
@@ -61,22 +85,29 @@ func New(ctx context.Context) (_ *Server, err error) {
 	if s.dir, err = os.MkdirTemp("", "postgres-"); err != nil {
 		return nil, err
 	}
-	file := filepath.Join(s.dir, "password")
-	err = os.WriteFile(file, []byte(s.password), 0o600)
-	if err := errors.Join(err, giveToServer(file), giveToServer(s.dir)); err != nil {
+	s.program = []string{"postgres", "-D", "data", "-h", "127.0.0.1",
+		"-p", fmt.Sprint(s.port.Number()), "-c", "unix_socket_directories="}
+	if err := giveToServer(s.dir); err != nil {
 		return nil, err
 	}
-	if _, err := s.output(ctx, "initdb", "-D", "data", "-U", "bench", "--pwfile", file,
-		"--auth", "scram-sha-256", "--no-sync", "-E", "UTF8"); err != nil {
+	if err := prepare(s); err != nil {
 		return nil, err
 	}
 	return s, s.Start(ctx)
 }
 
+func (s *Server) writeFile(name, text string) error {
+	file := filepath.Join(s.dir, name)
+	return errors.Join(os.WriteFile(file, []byte(text), 0o600), giveToServer(file))
+}
+
 // command prepares one of PostgreSQL's programs. The end of ctx interrupts it. It does not inherit
 // the environment, whose PG variables could point to another server.
 func (s *Server) command(ctx context.Context, name string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, filepath.Join(s.bin, name), args...)
+	if !filepath.IsAbs(name) {
+		name = filepath.Join(s.bin, name)
+	}
+	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir, cmd.Env = s.dir, []string{"LC_ALL=C", "PGPASSWORD=" + s.password}
 	cmd.SysProcAttr, cmd.WaitDelay = childAttr(), timeout
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
@@ -93,6 +124,9 @@ func (s *Server) output(ctx context.Context, name string, args ...string) (strin
 	return strings.TrimSpace(string(out)), nil
 }
 
+// Addr returns the server's host and port.
+func (s *Server) Addr() string { return s.port.Addr() }
+
 // URL returns the connection string, including the password.
 func (s *Server) URL() string {
 	return fmt.Sprintf("postgres://bench:%s@%s/postgres?sslmode=disable", s.password, s.port.Addr())
@@ -107,8 +141,7 @@ func (s *Server) Query(ctx context.Context, sql string) (string, error) {
 // Start starts a stopped server, and waits until it answers. ctx limits only the start.
 func (s *Server) Start(ctx context.Context) error {
 	running, interrupt := context.WithCancel(context.Background())
-	cmd := s.command(running, "postgres", "-D", "data", "-h", "127.0.0.1",
-		"-p", fmt.Sprint(s.port.Number()), "-c", "unix_socket_directories=")
+	cmd := s.command(running, s.program[0], s.program[1:]...)
 	signal := os.Interrupt
 	cmd.Cancel = func() error { return cmd.Process.Signal(signal) }
 	var log []byte
