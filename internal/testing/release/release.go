@@ -16,6 +16,12 @@ import (
 // unless it runs in a git clone that has the commit. With CI=true it fails the test instead.
 func Build(tb testing.TB, commit string, files ...string) (binary string) {
 	tb.Helper()
+	return BuildIn(tb, commit, ".", files...)
+}
+
+// BuildIn is like Build, with the go.mod in the given directory of the commit.
+func BuildIn(tb testing.TB, commit, module string, files ...string) (binary string) {
+	tb.Helper()
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
 		stop := tb.Skipf
 		if os.Getenv("CI") == "true" {
@@ -27,6 +33,7 @@ func Build(tb testing.TB, commit string, files ...string) (binary string) {
 	root := run(tb, ".", "git", "rev-parse", "--show-toplevel")
 	run(tb, root, "git", "archive", "--output", filepath.Join(dir, "all.tar"), commit)
 	run(tb, dir, "tar", "-xf", "all.tar")
+	dir = filepath.Join(dir, module)
 	if err := copyFiles(filepath.Join(dir, "program"), files); err != nil {
 		tb.Fatal(err)
 	}
