@@ -169,7 +169,7 @@ func localOf(h ledger.JobHistory) spec.Local { return spec.StoredLocal(h.Schedul
 
 func tickRecordOf(job string, f ledger.TickStatus, local spec.Local) TickRecord {
 	tick := Tick{Job: job, At: f.At, Attempt: f.Attempt, Token: f.Token, Manual: f.Manual,
-		Rerun: f.Rerun}.in(local)
+		Rerun: f.Rerun}.in(local).recordedWith(f.Offset)
 	return TickRecord{Tick: tick, Fate: Fate(f.Status), Replica: f.Replica, Began: f.Began,
 		Took: f.Took, Err: f.Err, Nodes: f.Nodes, FailedCalls: f.FailedCalls,
 		NextRetry: f.NextRetry, Waiting: f.Waiting, DroppedBy: f.DroppedBy, WaitsForRun: f.WaitsForRun}

@@ -94,6 +94,7 @@ func (m *missedReporter) Report(r *recovery.Report) {
 			<-previous
 		}
 		tick := Tick{Job: r.Job, At: r.Last, Attempt: r.Attempt, Manual: r.Manual, Rerun: r.Rerun}
-		m.observer.Missed(TickEvent{Tick: tick.in(m.spec.Local(r.Last)), Earlier: r.Count - 1, Err: r})
+		tick = tick.in(m.spec.Local(r.Last)).recordedWith(r.Offset)
+		m.observer.Missed(TickEvent{Tick: tick, Earlier: r.Count - 1, Err: r})
 	}()
 }

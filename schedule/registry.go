@@ -98,6 +98,7 @@ func (r *registry) newJob(p parsedJob) *job {
 	j.claimer = &claim.Claimer{Access: &r.access, Job: name, AllowOverlap: o.overlap == OverlapAllow,
 		WaitForRun: o.overlap == OverlapWait, HasCheckpoint: o.exactlyOnce,
 		Offset:      sp.Bounds.Offset,
+		Scheduled:   func(at time.Time) bool { return j.spec.Has(at) },
 		MaxAttempts: o.attempts, FinishCommit: true, Now: r.clock.Now, Window: r.window,
 		Abandoned: &r.abandoned, Controls: r.controls, StoresResults: j.ticks.Recorder.KeepsResults(),
 		Rank: r.roster.NewJob(name, sp.Description(), j.row != nil)}

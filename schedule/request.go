@@ -152,7 +152,7 @@ func (a *action) request(ctx context.Context, req script.Control) (Tick, error) 
 	}
 	tick := Tick{Job: a.job, At: time.UnixMilli(req.At).UTC(), Attempt: req.Attempt,
 		Manual: req.Kind == script.ControlRun, Rerun: req.Kind == script.ControlRerun}
-	tick = tick.in(localOf(a.history))
+	tick = tick.in(localOf(a.history)).recordedWith(a.history.Offset(tick.At))
 	began, ttl := time.Now(), withinDeadline(ctx, requestTTL)
 	first := min(ttl, firstRequestTTL)
 	req.Expires = a.now.Add(first).UnixMilli()

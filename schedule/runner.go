@@ -67,7 +67,7 @@ func (r *runner) start(j *job, g *claim.Grant, proceed <-chan bool) <-chan error
 // calls runtime.Goexit.
 func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 	tick := Tick{Job: j.name, At: g.At, Attempt: g.Attempt, Token: g.Fencing, Manual: g.Manual,
-		Missed: g.Missed, Rerun: g.Rerun}.in(j.spec.Local(g.At))
+		Missed: g.Missed, Rerun: g.Rerun}.in(j.spec.Local(g.At)).recordedWith(g.Offset)
 	event := TickEvent{Tick: tick, Votes: g.Votes, Claim: g.Took, Late: r.clock.Since(j.dueAt(g))}
 	ctx, cancel := r.newContext(g.Lock)
 	untrack := r.controls.Track(j.name, g.FirstFencing, cancel)

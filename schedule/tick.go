@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
@@ -31,13 +32,21 @@ type Tick struct {
 // run's date from it: At is in UTC, where Berlin's February 1 begins on January 31. For a manual
 // run, it returns At in that zone. For a Tick that a test has built, it returns At unchanged.
 //
-// A Tick from the nodes, as in a History, follows the zone and the spread that the job has now.
+// A recorded tick keeps its offset if the spread changes, but follows the job's present zone.
 func (t Tick) Local() time.Time { return t.local.Time(t.At) }
 
 // in returns the tick with the zone and the spread of its job.
 func (t Tick) in(local spec.Local) Tick {
 	if t.local = local; t.Manual {
 		t.local = local.WithoutSpread()
+	}
+	return t
+}
+
+// recordedWith returns the tick with the offset of its record, if that is known. Call it after in.
+func (t Tick) recordedWith(offset ledger.Offset) Tick {
+	if offset.Known {
+		t.local = t.local.WithOffset(offset.Delay)
 	}
 	return t
 }

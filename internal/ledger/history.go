@@ -103,6 +103,7 @@ func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 			tick.DroppedBy = truncate(drop.By)
 		}
 		m.fillRetry(&tick)
+		tick.Offset = storedOffset(len(jobs), func(i int) script.Tick { return m.nodes[i].ticks[t] })
 		if tick.Status != StatusUnknown || t > since || tick.Waiting || slices.Contains(requested, t) {
 			tick.Replica, tick.Err = truncate(tick.Replica), truncate(tick.Err)
 			h.Ticks = append(h.Ticks, tick)

@@ -56,6 +56,8 @@ type TickStatus struct {
 	Err     string
 	Nodes   int // how many nodes support the status
 
+	Offset Offset // from WithSpread, as recorded
+
 	Manual bool // a manual run; At is the time of the request
 	Rerun  bool // the status is that of a rerun
 

@@ -20,29 +20,32 @@
 --
 -- The fencing token exceeds that of the job's cancel record, even if the client's clock is behind.
 --
--- maxttl.lua, node.lua, acquire.lua and marks.lua are prepended. As in acquire.lua, one call
--- can claim the ticks of many jobs that are due at the same time.
+-- maxttl.lua, node.lua, acquire.lua, marks.lua and offsets.lua are prepended. As in acquire.lua,
+-- one call can claim the ticks of many jobs that are due at the same time.
 local tick, leave = ARGV[10], ARGV[11] == 'leave' and not refusal
 local nameStart = tonumber(ARGV[12])
 local early = now / 1000 < tonumber(tick)
 local formerLinger = 60000 -- FormerLinger
 
--- offsetOf returns the offset, in seconds, in an owner token or a tick record; see OffsetSuffix.
-local function offsetOf(text) return tonumber(string.match(text, '%.s(%d+)%.c$') or 0) end
-
--- recordAt returns the record of another tick. A result can stand in for it, because a commit may
--- have reached only a bare majority, and a node that has restarted since counts as read.
+-- recordAt returns the record of another tick, its offset if it has one, and whether that offset
+-- is doubtful. A result can stand in for the record, because a commit may have reached only a bare
+-- majority, and a node that has restarted since counts as read.
 local function recordAt(hash, at)
   local stored = call('HMGET', hash, string.format('t%.0f', at), string.format('e%.0f', at))
+  if stored[1] then return stored[1], offsetOf(stored[1]) end
   local fencing, owner = string.match(stored[2] or '', '^(%d+) %d+ %a+ %d+ %d+ ([^\n]+)')
-  return stored[1] or fencing and fencing .. ' run ' .. owner
+  if not fencing then return nil end
+  -- A further attempt or a report has the offset of its replica, whose spread may be removed.
+  local offset = offsetOf(owner)
+  return fencing .. ' run ' .. owner, offset, offset == 0
 end
 
--- periodRecord returns the newest record that the tick has with the offset of one of the schedules,
--- which are given as in the field former. It also returns how much earlier, in ms, one of them can
--- have run the period.
-local function periodRecord(hash, schedules, owner)
-  local ours, found, newest, lead = offsetOf(owner), false, 0, 0
+-- describedOffsets returns the offsets in the fields plan and former, as the keys of a table. It
+-- also returns how much earlier, in ms, one of those schedules can have run the tick's period.
+local function describedOffsets(plan, former, ours)
+  local offsets, lead = {}, 0
+  if not plan then return offsets, lead end
+  local schedules = 'plan ' .. string.gsub(plan, '\n', ' ') .. '\n' .. (former or '')
   for line in string.gmatch(schedules, '[^\n]+') do
     local offset = 0
     for n, unit in string.gmatch(string.match(line, ', plus (%w+)') or '', '(%d+)([hms])') do
@@ -51,23 +54,41 @@ local function periodRecord(hash, schedules, owner)
     local at = tick + (offset - ours) * 1000
     local replaced = tonumber(string.match(line, '^%d+ (%d+)') or at)
     if at <= replaced + formerLinger then lead = math.max(lead, tick - at) end
-    local record = offset ~= ours and recordAt(hash, at)
-    if record and (offsetOf(record) == offset or offsetOf(record) == 0) then
-      local fencing = tonumber(string.match(record, '^%d+') or 0)
-      if fencing > newest then found, newest = record, fencing end
+    offsets[string.format('%.0f', offset)] = 'described'
+  end
+  return offsets, lead
+end
+
+-- periodRecord returns the newest record that the tick's period has with another offset, and how
+-- much earlier, in ms, the period can have run. The descriptions matter only for records that an
+-- earlier version wrote, or that the node has lost.
+local function periodRecord(hash, listed, plan, former, ours)
+  local offsets, lead = describedOffsets(plan, former, ours)
+  for offset in string.gmatch(listed, '%d+') do offsets[offset] = offsets[offset] or 'listed' end
+  local found, newest = false, 0
+  for text, source in pairs(offsets) do
+    local offset = tonumber(text)
+    if offset ~= ours then
+      local at = tick + (offset - ours) * 1000
+      local record, theirs, doubtful = recordAt(hash, at)
+      if theirs == offset then lead = math.max(lead, tick - at) end
+      if theirs == offset or record and source == 'described' and (doubtful or not theirs) then
+        local fencing = tonumber(string.match(record, '^%d+') or 0)
+        if fencing > newest then found, newest = record, fencing end
+      end
     end
   end
   return found, lead
 end
 
 local function claim(lock, hash, owner, proposal)
-  local fields = call('HMGET', hash, 'low', 't' .. tick, 'gone', 'plan', 'former')
-  -- A request has no period, and a checkpoint decides by itself.
-  local hasPeriod = string.sub(owner, -2) == '.c' and string.sub(owner, -4) ~= '.k.c'
-  local lead = 0
-  if hasPeriod and fields[4] and not fields[2] then
-    fields[2], lead = periodRecord(hash,
-      'plan ' .. string.gsub(fields[4], '\n', ' ') .. '\n' .. (fields[5] or ''), owner)
+  local fields = call('HMGET', hash, 'low', 't' .. tick, 'gone', 'plan', 'former', 'offsets')
+  -- A request runs whatever its period did, and a checkpoint decides by itself.
+  local ours, lead = string.sub(owner, -2) == '.c' and offsetOf(owner), 0
+  if ours and not fields[2] then
+    -- v0.5.0 writes gone with each commit, but lists no offsets.
+    local listed = fields[6] or fields[3] and storedOffsets(hash) or ''
+    fields[2], lead = periodRecord(hash, listed, fields[4], fields[5], ours)
   end
   local job = string.sub(lock, nameStart)
   local pause, cancel = unpack(call('HMGET', KEYS[4], 'pause 0 ' .. job, 'cancel 0 ' .. job))

@@ -30,7 +30,7 @@
 -- One call can commit the ticks of many jobs: it has all keys and arguments of the first job, then
 -- keys 1-2 and arguments 1-2 of each further one.
 --
--- open.lua, drop.lua and marks.lua are prepended to this script.
+-- open.lua, drop.lua, marks.lua and offsets.lua are prepended to this script.
 local head = ''
 local state, hashTTL, from = ARGV[4], ARGV[6], ARGV[7]
 local attempt, ticks, newest = tonumber(state), {}, 0
@@ -79,7 +79,7 @@ local function commit(lock, hash, owner, fencing)
   if holder ~= owner then
     return '-', ' ' .. call('PTTL', lock) .. ' ' .. holder
   end
-  local job, mark = call('HMGET', hash, 'gone', 'plan'), readMark(hash)
+  local job, mark = call('HMGET', hash, 'gone', 'plan', 'offsets'), readMark(hash)
   local gone = job[1] or goneUpTo(mark, job[2])
   for _, t in ipairs(ticks) do
     if isProtected(hash, t, fencing) then return 'm', '' end
@@ -87,6 +87,7 @@ local function commit(lock, hash, owner, fencing)
   end
   raiseMark(mark, newest, hashTTL)
   if not job[1] then call('HSET', hash, 'gone', gone) end
+  noteOffset(hash, job[3], owner, not job[1])
   for _, t in ipairs(ticks) do
     if state == 'lost' then
       call('HSET', hash, 'e' .. t, fencing .. ' 1 lost 0 0 ' .. owner .. '\n'

@@ -15,13 +15,14 @@
 --   +  written
 --   m  the tick belongs to a claim with a larger token
 --
--- open.lua, drop.lua and plan.lua are prepended to this script. One call can write for many jobs:
--- it has all keys and arguments of the first job, then key 1 and arguments 1 to 4 of each further
--- one.
+-- open.lua, drop.lua, plan.lua and offsets.lua are prepended to this script. One call can write
+-- for many jobs: it has all keys and arguments of the first job, then key 1 and arguments 1 to 4 of
+-- each further one.
 local head = ''
 
 local function result(hash, tick, run, text, job)
-  local stored = call('HMGET', hash, 'plan', 'zones', 't' .. tick, 'e' .. tick, 'r' .. tick)
+  local stored = call('HMGET', hash, 'plan', 'zones', 't' .. tick, 'e' .. tick, 'r' .. tick,
+    'offsets')
   local schedule, ours, zones = parseSchedule(text)
   local plan = stored[1]
   local since, theirs = parsePlan(plan)
@@ -29,6 +30,7 @@ local function result(hash, tick, run, text, job)
   local stale = supersedes(stored[3], run) or supersedes(stored[4], run)
   if not stale then
     call('HSET', hash, 'e' .. tick, run)
+    noteOffset(hash, stored[6], run)
     if stored[5] then call('HDEL', hash, 'r' .. tick) end
     drop(hash, plan, string.match(schedule, '^%d+ (%d+)'))
   end

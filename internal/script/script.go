@@ -67,6 +67,9 @@ var swapText string
 //go:embed marks.lua
 var marksText string
 
+//go:embed offsets.lua
+var offsetsText string
+
 //go:embed claim.lua
 var claimText string
 
@@ -102,9 +105,11 @@ var ControlRecords = timed(newScript("control", controlText, 2))
 
 // The scripts for ticks and leaders. Claim includes the text of acquire.lua.
 var (
-	Claim = timed(newScriptWithMany("claim", maxTTLText+nodeText+acquireText+marksText+claimText,
+	Claim = timed(newScriptWithMany("claim",
+		maxTTLText+nodeText+acquireText+marksText+offsetsText+claimText,
 		shape{keys: 4, args: 12, ownKeys: 2, ownArgs: 2}))
-	Commit = needsKey(newScriptWithMany("commit", openText+dropText+marksText+commitText,
+	Commit = needsKey(newScriptWithMany("commit",
+		openText+dropText+marksText+offsetsText+commitText,
 		shape{keys: 3, args: 8, ownKeys: 2, ownArgs: 2}))
 	Ticks   = timed(newScript("ticks", openText+marksText+ticksText, 5))
 	Jobs    = timed(newScript("jobs", jobsText, 1))

@@ -38,6 +38,8 @@ type Claimer struct {
 	// PeriodLead returns how much earlier a tick was due with another offset that this replica has
 	// had. It may be nil.
 	PeriodLead func(at time.Time) time.Duration
+	// Scheduled reports whether the job's schedule has a tick at a time. It may be nil.
+	Scheduled func(at time.Time) bool
 
 	peers peers
 	place place
@@ -195,16 +197,21 @@ func (c *Claimer) newRequest(
 	if deadline.After(now) && deadline.Before(until) {
 		until = deadline
 	}
+	token := c.newToken(ledger.Offset{Delay: c.Offset, Known: true}, false)
+	return quorum.Claim{Name: c.lockName(), Token: token, TTL: ttl, Deadline: until, Tick: tick,
+		Retention: recordTTL}
+}
+
+// newToken returns a new owner token for the claim of a tick that has the given offset.
+func (c *Claimer) newToken(offset ledger.Offset, rerun bool) string {
 	token := vote.NewToken(c.Access.Identity)
 	if c.AllowOverlap && c.StoresResults {
 		token += ledger.UnlockedSuffix
 	}
-	if c.HasCheckpoint {
-		token += ledger.CheckpointSuffix
+	if c.HasCheckpoint { // the tick's time has no offset
+		return token + ledger.CheckpointSuffix + ledger.ClaimSuffix
 	}
-	token += ledger.OffsetSuffix(c.Offset) + ledger.ClaimSuffix
-	return quorum.Claim{Name: c.lockName(), Token: token, TTL: ttl, Deadline: until, Tick: tick,
-		Retention: recordTTL}
+	return token + offset.Suffix(rerun) + ledger.ClaimSuffix
 }
 
 // lockName returns the name of the job's claim lock.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -25,7 +26,8 @@ type Grant struct {
 	Votes   int           // nodes that had granted the claim when it was won
 	Took    time.Duration // from the first message to the commit
 
-	FirstFencing uint64 // fencing token of the tick's first attempt, which Cancel refers to
+	FirstFencing uint64        // fencing token of the tick's first attempt, which Cancel refers to
+	Offset       ledger.Offset // see Tick.Offset
 
 	Manual     bool // a manual run
 	Rerun      bool // a rerun
@@ -41,7 +43,7 @@ type Grant struct {
 func newGrant(t Tick, out quorum.Outcome) *Grant {
 	return &Grant{At: t.At.UTC(), Attempt: max(t.Retry.Number, 1), Fencing: out.Fencing,
 		FirstFencing: cmp.Or(t.FirstFencing, out.Fencing), Votes: out.Votes, owner: out.Token,
-		recorder: t.Recorder, Next: t.Next}
+		recorder: t.Recorder, Next: t.Next, Offset: t.Offset}
 }
 
 // MaxErrorLen is how many bytes of a run's error the nodes store.

@@ -57,6 +57,7 @@ func (m Template) UnscheduledTick(at time.Time, recordTTL time.Duration) Tick {
 func (c *Claimer) ClaimRequest(
 	ctx context.Context, req script.Control, t Tick, removed func() bool,
 ) (*Grant, error) {
+	t.Offset = c.requestOffset(req, nil)
 	return c.retry(ctx, t, maxRequestWait, func(deadline time.Time) result {
 		if removed() {
 			return result{err: errRemoved, final: true}
@@ -67,12 +68,31 @@ func (c *Claimer) ClaimRequest(
 			return result{final: true, err: c.NoQuorumError(ErrTickTooLate, t,
 				bridge.Failure{}, "the request has expired")}
 		}
+		offset := c.requestOffset(req, out.Reads)
+		if offset != t.Offset && out.Verdict == vote.Won && decision.Verdict == ledger.RequestFree {
+			t.Offset = offset // it is part of the owner token, so the claim must be repeated
+			return result{wait: minRetryDelay,
+				err: c.RoundError(ErrTickUndecided, t, out, "the tick has another offset")}
+		}
 		r := c.startRequest(ctx, req, t, out, decision)
 		if errors.Is(r.err, ErrTickOverlap) {
 			r.final, r.wait = false, runLockInterval
 		}
 		return r
 	})
+}
+
+// requestOffset returns the offset for the record of a request. A rerun keeps the period of the
+// record that it replaces. If reads has no record, the present schedule decides.
+func (c *Claimer) requestOffset(req script.Control, reads []vote.Read) ledger.Offset {
+	if req.Kind != script.ControlRerun || c.HasCheckpoint {
+		return ledger.Offset{}
+	}
+	offset, recorded := ledger.RecordedOffset(reads)
+	if !recorded && c.Scheduled != nil && c.Scheduled(time.UnixMilli(req.At)) {
+		return ledger.Offset{Delay: c.Offset, Known: true}
+	}
+	return offset
 }
 
 // ClaimManual claims a manual run that only this replica knows of, as for RunNow. req comes from
@@ -109,7 +129,7 @@ func (c *Claimer) acquireForRequest(
 	ctx context.Context, req script.Control, t Tick, deadline time.Time,
 ) (quorum.Outcome, ledger.RequestDecision) {
 	claim := c.newRequest(t.ID(), t.RecordTTL(), c.requestTTL(), deadline)
-	claim.Token = ledger.RequestOwner(claim.Token, req)
+	claim.Token = ledger.RequestOwner(c.newToken(t.Offset, req.Kind == script.ControlRerun), req)
 	out := c.Access.Engine.Acquire(ctx, claim)
 	d := ledger.DecideRequest(req, out.Reads, c.IsAbandoned)
 	if joining := c.Access.Engine.Joining(); joining != 0 && d.Verdict == ledger.RequestUndecided {

@@ -45,6 +45,8 @@ type Tick struct {
 	Retry ledger.NextAttempt
 	// FirstFencing is the fencing token of the first attempt. It is set only together with Retry.
 	FirstFencing uint64
+	// Offset is that of the tick's record. It is unknown for an on-time claim.
+	Offset ledger.Offset
 	// Waited means that the tick was due during a run under Claimer.WaitForRun, and was not missed.
 	Waited bool
 

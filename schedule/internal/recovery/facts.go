@@ -19,6 +19,7 @@ type view struct {
 	now    time.Time
 
 	history func() ledger.JobHistory // merged on first use
+	periods func() map[int64][]int64 // likewise
 	lineage *lineage
 	pause   script.Pause
 	holder  string // of the run lock; "" if unknown
@@ -32,7 +33,7 @@ func (j *Job) newView(r ledger.Snapshot, voters vote.Set, now time.Time) *view {
 	holder, held := r.RunLockHolder(j.access.MaxTTL)
 	return &view{Snapshot: r, job: j, voters: voters, now: now, holder: holder, held: held,
 		history: sync.OnceValue(r.History), pause: j.controls.Pause(j.name, r.Pause().Pause()),
-		lineage: j.newLineage(r)}
+		lineage: j.newLineage(r), periods: sync.OnceValue(r.Periods)}
 }
 
 // factsOf returns the facts about a tick, except those that depend on newer ticks. It also adds to
@@ -48,6 +49,7 @@ func (v *view) factsOf(t *pastTick) facts {
 		return f
 	}
 	t.dataLoss, t.Trusted = f.records == ledger.LateForgotten, j.trustedNodes(reads)
+	t.Offset = v.Offset(id)
 	f.age, f.overdue = v.now.Sub(t.At), v.now.Sub(t.cutoff)
 	f.skimmed, f.taken = j.state.skimmed.covers(id), j.isTaken(reads)
 	f.restarted, f.paused = v.RestartedSince(id), v.pause.Covers(id)

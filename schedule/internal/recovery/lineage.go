@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
@@ -35,9 +36,10 @@ func (j *Job) newLineage(r ledger.Snapshot) *lineage {
 	if j.Row != nil {
 		l.own = j.Row.former
 	}
+	offsets := sync.OnceValue(r.Offsets)
 	for _, f := range l.all() {
 		if _, known := l.others[f.Description]; !known {
-			l.others[f.Description] = j.Spec.Other(f.Description)
+			l.others[f.Description] = j.Spec.Other(j.Spec.Unshorten(f.Description, offsets))
 		}
 		l.changed = max(l.changed, f.Until)
 	}
@@ -156,44 +158,4 @@ func wasInUse(f script.FormerSchedule, at time.Time) bool {
 func mayHaveRunEarlier(f script.FormerSchedule, other spec.Other, at time.Time) bool {
 	then := other.Counterpart(at)
 	return then.Before(at) && wasInUse(f, then) && other.Shares(at)
-}
-
-// periodRecords says whether the period of a tick without a run was handled with another offset. It
-// returns LateClosed if so, LateUndecided or LateForgotten if that is possible, and otherwise own.
-// claim.lua makes the same check for on-time claims.
-func (v *view) periodRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerdict {
-	for _, f := range v.lineage.all() {
-		other := v.lineage.others[f.Description]
-		then := other.Counterpart(t.At)
-		if then.Equal(t.At) {
-			continue
-		}
-		if !then.After(v.PrunedUpTo()) && v.lineage.formerTime(t.At).Equal(then) {
-			return ledger.LateClosed
-		}
-		reads := v.Tick(then.UnixMilli(), v.voters)
-		verdict := ledger.DecideLate(reads, v.job.Claimer.IsAbandoned)
-		if !slices.ContainsFunc(reads, func(r ledger.LateRead) bool {
-			offset := ledger.OffsetOf(r.Owner)
-			return r.Owner != "" && offset == other.Offset ||
-				(r.Owner != "" || r.Ended) && offset == 0 && !v.job.Spec.Has(then)
-		}) {
-			if own != ledger.LateMissed || !then.After(v.PrunedUpTo()) ||
-				!mayHaveRunEarlier(f, other, t.At) {
-				continue
-			}
-			if verdict == ledger.LateForgotten || verdict == ledger.LateUndecided || !v.job.Spec.Has(then) {
-				own = verdict
-			}
-			continue
-		}
-		switch verdict {
-		case ledger.LateMissed:
-		case ledger.LateUndecided:
-			own = verdict
-		default: // an interrupted run is recovered under its own time
-			return ledger.LateClosed
-		}
-	}
-	return own
 }

@@ -101,6 +101,8 @@ type Report struct {
 	Attempt       int       // the latest attempt of the last tick
 	Manual, Rerun bool      // an operator requested the run of the last tick
 
+	Offset ledger.Offset // of the last tick's record
+
 	dataLoss bool // most nodes have restarted since the last tick
 	hint     bool // WithCatchUpAfterRestart might have run the ticks
 }
@@ -109,7 +111,7 @@ func (j *Job) newReport(kind error, ticks []pastTick) *Report {
 	last := ticks[len(ticks)-1]
 	return &Report{Kind: kind, Job: j.name, First: ticks[0].At.UTC(), Last: last.At.UTC(),
 		Count: len(ticks), Attempt: max(last.Retry.Number-1, 1), dataLoss: last.dataLoss,
-		hint: j.policy.catchUp.Last > 0 && !j.policy.catchUp.AfterRestart}
+		Offset: last.Offset, hint: j.policy.catchUp.Last > 0 && !j.policy.catchUp.AfterRestart}
 }
 
 // withRequest adds to r whether its last tick is a manual run or a rerun, and returns r.

@@ -25,6 +25,9 @@ func (l Local) Time(at time.Time) time.Time {
 // WithoutSpread returns the Local for a time that no spread has delayed.
 func (l Local) WithoutSpread() Local { return Local{zone: l.zone} }
 
+// WithOffset returns the Local for a time that a spread has delayed by offset.
+func (l Local) WithOffset(offset time.Duration) Local { return Local{l.zone, offset} }
+
 // Local returns the Local of the tick at a time. A tick of an earlier schedule keeps its spread,
 // which is unknown: taking off the present one could move the tick to the day before.
 func (s Spec) Local(at time.Time) (l Local) {

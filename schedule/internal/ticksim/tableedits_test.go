@@ -69,10 +69,22 @@ func (c tickCheck) counterpart(r *row) (_ tickID, ok bool) {
 	return tickID{}, false
 }
 
-// hasOtherOffset reports whether the tick's period was committed with the row's other offset.
+// hasOtherOffset reports whether the tick's period was committed with the row's other offset, by
+// the time at which the tick had to be claimed.
 func (c tickCheck) hasOtherOffset(r *row) bool {
 	id, ok := c.counterpart(r)
-	return ok && c.ticks[id] != nil && len(c.ticks[id].commits) > 0
+	return ok && c.ticks[id] != nil && len(c.ticks[id].commits) > 0 &&
+		c.ticks[id].firstCommit.Before(c.at.Add(actWithin))
+}
+
+// wasMovedPastRestart reports whether a version with a smaller offset had the tick's period before
+// most nodes restarted. No replica can know whether the period ran then, so the tick is reported.
+func (c tickCheck) wasMovedPastRestart(r *row) bool {
+	period := c.at.Add(-r.offset)
+	return slices.ContainsFunc(c.table.rows[r.name], func(old *row) bool {
+		return old.from.Before(r.from) && old.offset < r.offset && old.hasPeriod(period) &&
+			c.majorityRestarted(period.Add(old.offset), c.at)
+	})
 }
 
 // checkPeriod checks that the period of a tick that was due under r has exactly one outcome.
@@ -88,7 +100,7 @@ func (c tickCheck) checkPeriod(r *row) {
 			return
 		}
 	}
-	if !c.hasOtherOffset(r) {
+	if !c.hasOtherOffset(r) && !c.wasMovedPastRestart(r) {
 		c.checkClaimedOnTime()
 	}
 	c.checkOutcome(func() *excuse { return c.rowExcuse(r, c.at.Add(-r.offset)) })

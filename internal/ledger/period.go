@@ -1,0 +1,138 @@
+package ledger
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// An Offset says how long after its period a tick is due, because of WithSpread. The zero value is
+// unknown: a manual run has no period, and earlier versions did not always store the offset.
+type Offset struct {
+	Delay time.Duration
+	Known bool
+}
+
+// offsetPrefix returns what precedes the seconds in an owner token. A rerun has its own letter,
+// because a rerun of v0.5.0 has ".s" with the offset of its replica, and not that of its tick.
+func offsetPrefix(rerun bool) string {
+	if rerun {
+		return ".p"
+	}
+	return ".s"
+}
+
+// Suffix returns the part of an owner token that stores o. It directly precedes ClaimSuffix, where
+// offsets.lua reads it.
+func (o Offset) Suffix(rerun bool) string {
+	if !o.Known {
+		return ""
+	}
+	return fmt.Sprint(offsetPrefix(rerun), int64(o.Delay/time.Second))
+}
+
+// OffsetOf returns the offset in an owner token.
+func OffsetOf(owner string) Offset {
+	_, text, found := strings.Cut(suffixesOf(owner), offsetPrefix(IsRerun(owner)))
+	if !found || IsManual(owner) {
+		return Offset{}
+	}
+	text, _, _ = strings.Cut(text, ClaimSuffix)
+	seconds, err := strconv.ParseUint(text, 10, 32)
+	if err != nil {
+		return Offset{}
+	}
+	return Offset{Delay: time.Duration(seconds) * time.Second, Known: true}
+}
+
+// A newestOffset collects claims of one tick, and keeps the offset of the newest that has one.
+type newestOffset struct {
+	Offset
+	fencing uint64
+	claimed bool // a claim was added, with or without an offset
+}
+
+func (n *newestOffset) add(owner string, fencing uint64) {
+	if owner == "" || n.Known && fencing <= n.fencing {
+		return
+	}
+	n.claimed = true
+	if offset := OffsetOf(owner); offset.Known {
+		n.Offset, n.fencing = offset, fencing
+	}
+}
+
+// RecordedOffset returns the offset of a tick from the replies to a claim. It also reports whether
+// the tick has any record.
+func RecordedOffset(reads []vote.Read) (offset Offset, recorded bool) {
+	var records newestOffset
+	for _, r := range reads {
+		records.add(r.Owner, r.Fencing)
+	}
+	return records.Offset, records.claimed
+}
+
+// storedOffset returns the offset of a tick, given what each node stores. A result counts only if
+// no node has the record, because a further attempt or a report has the offset of its own replica.
+func storedOffset(nodes int, tickOn func(node int) script.Tick) Offset {
+	var records, results newestOffset
+	for i := range nodes {
+		t := tickOn(i)
+		if records.add(t.Record.Owner, t.Record.Fencing); !records.claimed {
+			results.add(t.Result.Owner, t.Result.Fencing)
+		}
+	}
+	if records.claimed {
+		return records.Offset
+	}
+	return results.Offset
+}
+
+// Offset returns the offset of the tick at a time, in ms.
+func (r Snapshot) Offset(at int64) Offset {
+	return storedOffset(len(r.ticks), func(i int) script.Tick { return r.ticks[i][at] })
+}
+
+// Offset returns the offset of a tick in the history.
+func (h JobHistory) Offset(at time.Time) Offset {
+	for _, t := range h.Ticks {
+		if t.At.Equal(at) {
+			return t.Offset
+		}
+	}
+	return Offset{}
+}
+
+// Offsets returns the different offsets of the stored ticks.
+func (r Snapshot) Offsets() (all []time.Duration) {
+	for period, times := range r.Periods() {
+		for _, at := range times {
+			all = append(all, time.Duration(at-period)*time.Millisecond)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// Periods returns the times of the stored ticks by their period. Both are in ms.
+func (r Snapshot) Periods() map[int64][]int64 {
+	periods, seen := make(map[int64][]int64), make(map[int64]bool)
+	for _, j := range r.nodes {
+		for _, t := range ticksOf(j) {
+			if seen[t.At] {
+				continue
+			}
+			seen[t.At] = true
+			if offset := r.Offset(t.At); offset.Known {
+				period := t.At - offset.Delay.Milliseconds()
+				periods[period] = append(periods[period], t.At)
+			}
+		}
+	}
+	return periods
+}

@@ -1,0 +1,70 @@
+package recovery
+
+import (
+	"slices"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+)
+
+// periodRecords says whether the period of a tick without a run was handled with another offset. It
+// returns LateClosed if so, LateUndecided or LateForgotten if that is possible, and otherwise own.
+// claim.lua makes the same check for on-time claims.
+func (v *view) periodRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerdict {
+	for _, then := range v.periods()[t.ID()-v.job.Spec.Bounds.Offset.Milliseconds()] {
+		if then == t.ID() {
+			continue
+		}
+		reads := v.Tick(then, v.voters)
+		switch verdict := ledger.DecideLate(reads, v.job.Claimer.IsAbandoned); {
+		case verdict == ledger.LateMissed:
+		case verdict == ledger.LateUndecided:
+			own = verdict
+		case verdict != ledger.LateForgotten, slices.ContainsFunc(reads, hasRecord):
+			return ledger.LateClosed // an interrupted run is recovered under its own time
+		case own == ledger.LateMissed: // only an unfinished report or attempt is left
+			own = verdict
+		}
+	}
+	return v.describedRecords(t, own)
+}
+
+func hasRecord(r ledger.LateRead) bool { return r.Owner != "" }
+
+// describedRecords is periodRecords for records that are gone, or that an earlier version wrote
+// without an offset. It takes the offsets from the descriptions of the job's other schedules.
+func (v *view) describedRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerdict {
+	for _, f := range v.lineage.all() {
+		other := v.lineage.others[f.Description]
+		then := other.Counterpart(t.At)
+		if then.Equal(t.At) {
+			continue
+		}
+		if !then.After(v.PrunedUpTo()) && v.lineage.formerTime(t.At).Equal(then) {
+			return ledger.LateClosed
+		}
+		reads := v.Tick(then.UnixMilli(), v.voters)
+		verdict := ledger.DecideLate(reads, v.job.Claimer.IsAbandoned)
+		if !slices.ContainsFunc(reads, func(r ledger.LateRead) bool {
+			offset := ledger.OffsetOf(r.Owner)
+			return r.Owner != "" && offset.Delay == other.Offset ||
+				(r.Owner != "" || r.Ended) && !offset.Known && !v.job.Spec.Has(then)
+		}) {
+			if own != ledger.LateMissed || !then.After(v.PrunedUpTo()) ||
+				!mayHaveRunEarlier(f, other, t.At) {
+				continue
+			}
+			if verdict == ledger.LateForgotten || verdict == ledger.LateUndecided || !v.job.Spec.Has(then) {
+				own = verdict
+			}
+			continue
+		}
+		switch verdict {
+		case ledger.LateMissed:
+		case ledger.LateUndecided:
+			own = verdict
+		default: // an interrupted run is recovered under its own time
+			return ledger.LateClosed
+		}
+	}
+	return own
+}
