@@ -34,8 +34,8 @@ type Claim struct {
 	// subscription to its wait queue.
 	Subscription *Subscription
 	// Absent is the client that was notified first and did not respond, as received from
-	// Subscription.Freed. It is Anybody if no client was notified. Each node that grants the lock
-	// removes the absent client from its wait queue.
+	// Subscription.Freed. It is Anybody if that client is unknown. A node keeps no free lock for
+	// the absent client, and removes it from its wait queue on granting the lock.
 	Absent string
 
 	// Blockers remembers, across the attempts of one call, whose keys have kept the votes split.

@@ -1,6 +1,6 @@
 // Package quorum is the engine of package redlock. Applications use redlock and schedule, and need
-// nothing from here except [WaitError], which errors.As finds in the error of a node in quarantine.
-// The rest is public for readers of the algorithm: an [Engine] works only inside this module.
+// nothing from here. It is public for readers of the algorithm: an [Engine] works only inside this
+// module.
 //
 // The package answers one question: did a majority of the independent Redis nodes agree?
 //

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -123,6 +124,8 @@ type ReleaseResult struct {
 	// Missed holds the nodes that lacked the key before the release. It omits those that got the
 	// release twice, because the first copy may have deleted the key.
 	Missed vote.Set
+
+	Awaited bool // a node has notified a waiter
 }
 
 // KeysWereLost reports whether other clients could have taken the lock before its release. missed
@@ -168,6 +171,9 @@ func (e *Engine) release(
 		}
 		r.mu.Lock()
 		result := ReleaseResult{Missed: r.missed}
+		for i := range r.answers {
+			result.Awaited = result.Awaited || r.answers[i].text == script.ReleasedToWaiter
+		}
 		r.mu.Unlock()
 		result.Tally, result.Errs = r.result()
 		if result.Tally.Rival > 0 {

@@ -289,6 +289,7 @@ var (
 	raiseKind    = &roundKind{script.ParseRelease, majorityDecided}
 	releaseKind  = &roundKind{script.ParseRelease, releaseDecided}
 	freeKind     = &roundKind{script.ParseRelease, never}
+	leaveKind    = &roundKind{script.ParseRelease, never}
 	inspectKind  = &roundKind{script.ParseInspect, never}
 	writableKind = &roundKind{script.ParseRelease, never}
 	commitKind   = &roundKind{script.ParseCommit, majorityDecided}

@@ -2,11 +2,13 @@ package quorum
 
 import (
 	"math/rand/v2"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum/internal/command"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -14,8 +16,9 @@ const (
 	// notifyGrace is how long a Subscription that one node has notified waits for the other nodes.
 	// One free node is too few to take the lock, but the other notifications may never arrive.
 	notifyGrace = 3 * time.Millisecond
-	// headStart is how long the last client in the queue lets the first client try alone.
-	headStart = 40 * time.Millisecond
+	// minHeadStart and maxHeadStart bound how long the first client in the queue may try alone.
+	minHeadStart = 40 * time.Millisecond
+	maxHeadStart = 250 * time.Millisecond
 	// reconnectJitter spreads out the clients that all notice a node's return at once. Each waits
 	// for a random time of up to reconnectJitter per position in the queue.
 	reconnectJitter = 10 * time.Millisecond
@@ -30,7 +33,7 @@ const Anybody = "*"
 
 // A Subscription tells a waiting client when to try for a lock. Each node keeps a wait queue
 // (await.lua). A release notifies the first client in the queue, and also the last one in case the
-// first does not respond (release.lua).
+// first does not respond (notify.lua).
 type Subscription struct {
 	all     *subscriptions
 	name    string
@@ -92,6 +95,7 @@ func (e *Engine) Resubscribe(name string, since time.Time) *Subscription {
 	sub.expiry.Stop()
 	sub.closed, sub.since = false, e.subscriptions.quorumMicros(since)
 	sub.freed = make(chan string, 1) // discard earlier notifications
+	clear(sub.heads)
 	return sub
 }
 
@@ -102,6 +106,20 @@ func (sub *Subscription) Ready() <-chan struct{} { return sub.ready }
 // Freed returns a channel that receives a value when the client should try for the lock. The value
 // is for Claim.Absent: the client that was notified first and did not respond, or "".
 func (sub *Subscription) Freed() <-chan string { return sub.freed }
+
+// Leave removes the client from the nodes' wait queues, which would otherwise keep the lock for it.
+// last is the outcome of its last attempt. Leave does not block, and does not retry: a stale entry
+// only delays one handoff by a head start.
+func (sub *Subscription) Leave(last Outcome) {
+	e := sub.all.engine
+	nodes := e.healthyNodes() &^ e.Joining() &^ last.Voters // a grant has removed the entry
+	if nodes == 0 || e.onlyMiniredis() {
+		return
+	}
+	waiter := command.Waiter{Channel: sub.channel, Since: sub.since}
+	r := &round{engine: e, kind: leaveKind, decided: func(*round) {}}
+	r.send(e.commands.Leave(sub.name, waiter, last.Verdict == vote.Won), nodes, 0, e.NodeTimeout())
+}
 
 // Close stops listening. The subscription stays active briefly, so that Resubscribe can reuse it.
 func (sub *Subscription) Close() { sub.all.remove(sub) }
@@ -146,7 +164,7 @@ func (sub *Subscription) onSubscribed(i, quorum int) {
 // client in the queue, the start of that client's wait, and the owner token of the released lock.
 // subscriptions.mu must be held.
 func (sub *Subscription) onRelease(i int, position, first, since, release string) {
-	if position == "0" { // this client was removed as absent, and must try again to rejoin the queue
+	if position == "0" { // the lock is kept for this client, or it was removed and must rejoin
 		sub.wakeAfter(notifyGrace, "")
 		return
 	}
@@ -162,7 +180,7 @@ func (sub *Subscription) onRelease(i int, position, first, since, release string
 	if first+since != head.client {
 		head.client, head.notified = first+since, time.Now()
 	}
-	left := headStart - time.Since(head.notified)
+	left := sub.all.headStart(since) - time.Since(head.notified)
 	if position != "1" { // this client is the last one, and steps in if the first does not respond
 		if sub.notifiedBy == 0 || left <= 0 {
 			sub.wakeAfter(left, first)
@@ -176,6 +194,18 @@ func (sub *Subscription) onRelease(i int, position, first, since, release string
 	case 1:
 		sub.wakeAfter(min(notifyGrace, left), "")
 	}
+}
+
+// headStart returns how long the first client in the queue may try alone. since is the start of its
+// wait, as a node reports it. The time grows with the wait, so that a distant client succeeds in
+// the end. await.lua has the same formula.
+func (s *subscriptions) headStart(since string) time.Duration {
+	began, err := strconv.ParseFloat(since, 64)
+	if err != nil {
+		return minHeadStart
+	}
+	waited := time.Duration(s.quorumMicros(time.Now())-int64(began)) * time.Microsecond
+	return min(max(waited/8, minHeadStart), maxHeadStart)
 }
 
 // wakeAfter sends absent to Freed after d, unless a newer notification replaces it.

@@ -127,6 +127,9 @@ func (c *Client) try(
 		}
 		err := c.outcomeError("lock", name, out)
 		c.explainClosedClients(err, out.Errs)
+		if out.Err != nil && context.Cause(ctx) == errRaceOver { // no failure for the Observer
+			return nil, err
+		}
 		if out.Recheck == 0 { // otherwise it is too early to say whether the round has failed
 			c.cfg.Observer.round(Round{Op: "lock", Name: name, Votes: out.Votes,
 				Nodes: c.engine.Nodes(), Took: time.Since(attemptStart), Err: err})
@@ -264,7 +267,7 @@ func (c *Client) noQuorumError(op, name string, f bridge.Failure) *RoundError {
 
 // isQuarantined reports whether a node did not vote because it is new or has restarted.
 func isQuarantined(n quorum.NodeErr) bool {
-	var wait *quorum.WaitError
+	var wait *WaitError
 	return errors.As(n.Err, &wait)
 }
 

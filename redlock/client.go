@@ -28,6 +28,7 @@ type Client struct {
 	log       *slog.Logger
 	renewer   renewer
 	queues    waitQueues
+	awaited   awaitedNames
 	attempts  *window.Window // limits the attempts in flight
 	callbacks notify.Queue
 
@@ -172,8 +173,8 @@ func (c *Client) String() string {
 	return fmt.Sprintf("redlock client %s of %s", c.cfg.Identity, strings.Join(c.nodeNames(), ", "))
 }
 
-// checkAndRegisterCall checks the arguments of a call and registers it, so that Close waits for it. On success the
-// caller must call c.calls.Done.
+// checkAndRegisterCall checks the arguments of a call and registers it, so that Close waits for it.
+// On success the caller must call c.calls.Done.
 func (c *Client) checkAndRegisterCall(ctx context.Context, op, name string) error {
 	if !c.initialized() {
 		return withOp(op, name, errUninitialized)
@@ -193,7 +194,7 @@ func (c *Client) initialized() bool { return c != nil && c.engine != nil }
 // errUninitialized is the error of a Client that New did not create.
 var errUninitialized = invalid("the Client was not created by New")
 
-// registerCall is like begin, but does not check the name and the context.
+// registerCall is like checkAndRegisterCall, but does not check the name and the context.
 func (c *Client) registerCall(ctx context.Context, op, name string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 // is done, for at most 4 x NodeTimeout; use Shutdown if that may be too short.
 //
 // The contexts of held locks end with the cause ErrClosed. Waiting calls and all later calls return
-// ErrClosed. Config.Clients stay open. Keys on unreachable nodes expire with their TTL. Close is
+// ErrClosed. Your own clients stay open. Keys on unreachable nodes expire with their TTL. Close is
 // idempotent: later calls return the same result.
 func (c *Client) Close() error {
 	if !c.initialized() {
@@ -82,7 +82,7 @@ func (c *Client) close(ctx context.Context) error {
 		}
 	}
 	errs := []error{c.releaseAll(ctx, held)}
-	// Calls in flight finish within this time, unless one of Config.Clients blocks for longer.
+	// Calls in flight finish within this time, unless one of Config.Redis blocks for longer.
 	ctx, cancel := context.WithTimeout(ctx, 4*c.engine.NodeTimeout())
 	defer cancel()
 	returned := make(chan struct{})

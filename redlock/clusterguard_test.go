@@ -330,7 +330,7 @@ func TestClusterMemberErrorSaysWhatToSet(t *testing.T) {
 	for prefix, want := range map[string]string{
 		"billing:": `Set Prefix: "{billing}:" in redlock.Config`,
 		"{}:":      `(empty braces do not count). Set Prefix: "{myapp}:"`,
-		slotPrefix: "Pass a *redis.ClusterClient in Clusters",
+		slotPrefix: "Pass a *redis.ClusterClient in Redis",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			member := fakenode.New("127.0.0.1:7000")

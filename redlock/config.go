@@ -25,8 +25,9 @@ const (
 	DefaultTTL         = 10 * time.Second
 	DefaultNodeTimeout = 250 * time.Millisecond // with several nodes that are near
 
-	// DefaultDriftFactor applies only to locks WithoutRenewal; renewed locks use 0.16. To get both
-	// defaults, leave Config.DriftFactor zero. Passing this constant cuts the margin of renewed locks.
+	// DefaultDriftFactor applies only to locks WithoutRenewal; renewed locks use 0.16.
+	//
+	// Deprecated: Leave Config.DriftFactor zero. This constant cuts the margin of renewed locks.
 	DefaultDriftFactor = 0.01
 
 	DefaultConnectTimeout = redisnode.DefaultConnectTimeout // 5 s
@@ -59,11 +60,19 @@ const (
 // problems of a Config in one error, which matches ErrInvalid and names the fields.
 type Config struct {
 	// Redis are the nodes as your own go-redis clients. Most programs have one. Each entry is one
-	// node: a *redis.Client, which may use Sentinel, or a *redis.ClusterClient. What is said of
-	// Clients and Clusters applies to them. Close does not close them.
+	// node: a *redis.Client, which may use Sentinel, or a *redis.ClusterClient. New rejects a
+	// *redis.Ring, and a type that wraps a client. Close does not close them. Set either Redis or
+	// Addrs: Addrs if addresses are all you need, and Redis for your own CA or credentials.
 	//
-	// New rejects a *redis.Ring, and a type that wraps a client. Set only one of Redis, Addrs, and
-	// Clients with Clusters. Take Addrs if addresses are all you need, and otherwise Redis.
+	// NodeTimeout applies in addition to a client's timeouts and retries. If a client has retries
+	// disabled, a node whose connections all break at once can briefly count as failing. Replies are
+	// limited to 1 MiB only for nodes in Addrs; your own client allocates whatever length a hostile
+	// node announces.
+	//
+	// A ClusterClient needs a hash tag in Prefix, unless it is from redis.NewFailoverClusterClient.
+	// It only says which primary has the keys. Commands go to its client for that primary, so add
+	// hooks with OnNewNode. Its options for reading from replicas do not apply. Clusters come last
+	// in the order of the nodes.
 	Redis []redis.UniversalClient
 
 	// Addrs are the addresses of the nodes: host:port, redis://user:pass@host:port/db, rediss://
@@ -79,22 +88,14 @@ type Config struct {
 	// addresses that the cluster announces, with the same credentials and TLS server name.
 	Addrs []string
 
-	// Clients are the nodes as your own go-redis clients, for settings that an address cannot
-	// express: TLS with your CA, ACL users, Sentinel failover. Close does not close them.
-	// NodeTimeout applies in addition to their timeouts and retries.
+	// Clients is like Redis, for clients of one type. It can be combined only with Clusters.
 	//
-	// If a client has retries disabled, a node whose connections all break at once can briefly
-	// count as failing. Replies are limited to 1 MiB only for nodes in Addrs; your own client
-	// allocates whatever length a hostile node announces.
+	// Deprecated: Use Redis.
 	Clients []*redis.Client
 
-	// Clusters are Redis Clusters as your own go-redis clients, for your CA, rotating credentials
-	// or several seed addresses. Each cluster is one node with one vote, and follows Clients in the
-	// order of the nodes. Prefix must have a hash tag, except for a Sentinel client from
-	// redis.NewFailoverClusterClient. Close does not close the clients.
+	// Clusters is like Redis, for Redis Clusters. It can be combined only with Clients.
 	//
-	// A ClusterClient only says which primary has the keys. Commands go to its client for that
-	// primary, so add hooks with OnNewNode. Its options for reading from replicas do not apply.
+	// Deprecated: Use Redis.
 	Clusters []*redis.ClusterClient
 
 	// Joining names nodes of the list that this client treats as off. They count towards the size
@@ -132,7 +133,7 @@ type Config struct {
 	NodeTimeout time.Duration
 
 	// ConnectTimeout limits the time to connect to a node, including DNS, TLS and AUTH. Default 5
-	// s. The timeouts of Clients also apply.
+	// s. The timeouts of the clients in Redis also apply.
 	//
 	// Connections are made in the background, and no call waits longer for a connection than for an
 	// answer. Meanwhile the node does not vote, and errors say that it is "still connecting". If

@@ -11,7 +11,8 @@ import (
 // fired.
 type lockContext struct {
 	context.Context
-	lock *Lock
+	parent context.Context
+	lock   *Lock
 }
 
 func (c *lockContext) checkExpiry() {
@@ -34,6 +35,14 @@ func (c *lockContext) Done() <-chan struct{} {
 
 // Deadline returns the parent's deadline. The lock adds none, because renewals extend its validity.
 func (c *lockContext) Deadline() (time.Time, bool) { return c.Context.Deadline() }
+
+// Value also answers scopeKey.
+func (c *lockContext) Value(key any) any {
+	if key == (scopeKey{}) {
+		return scope{c.Context, c.parent, []*Lock{c.lock}}
+	}
+	return c.Context.Value(key)
+}
 
 func (c *lockContext) String() string { return fmt.Sprintf("context of lock %q", c.lock.name) }
 
@@ -62,7 +71,7 @@ func (l *Lock) Context() context.Context {
 func (l *Lock) deriveContext(parent context.Context) *lockContext {
 	ctx, cancel := context.WithCancelCause(parent)
 	l.cancelAtEnd(cancel)
-	return &lockContext{Context: ctx, lock: l}
+	return &lockContext{Context: ctx, parent: parent, lock: l}
 }
 
 // cancelAtEnd calls cancel when the lock ends, or now if it has ended. Called with l.mu held.

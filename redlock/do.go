@@ -49,6 +49,7 @@ func (c *Client) do(
 		}
 	}()
 	l.mu.Lock()
+	l.caller = callerWatch{}
 	held := l.deriveContext(ctx)
 	l.mu.Unlock()
 	return fn(held, l)
@@ -93,6 +94,11 @@ func (c *Client) DoAll(
 	ctx context.Context, names []string, fn func(context.Context, []*Lock) error,
 	opts ...LockOption,
 ) error {
+	for _, name := range names {
+		if ctx != nil && c.endsWithLock(ctx, name) {
+			return withOp("do", name, errNested)
+		}
+	}
 	return doAll(ctx, names, c.Lock, fn, opts)
 }
 
@@ -115,7 +121,7 @@ func doAll(
 	}
 	locks := make([]*Lock, len(names))
 	sorted := slices.Compact(slices.Sorted(slices.Values(names)))
-	set := new(lockSet)
+	set := &lockSet{parent: ctx}
 	set.Context, set.cancel = context.WithCancelCause(ctx)
 	defer set.cancel(nil)
 	if err := set.acquire(sorted, take, opts); err != nil {
@@ -144,8 +150,14 @@ func checkDoAll(
 	case fn == nil:
 		return invalid("fn is nil")
 	case len(names) == 0:
-		return invalid("names is empty; pass at least one name, or call fn without a lock")
+		return invalid("names is empty; pass at least one name, or call fn without a lock;"+
+			" %s", slotsHint)
 	}
+	return checkNames(names)
+}
+
+// checkNames returns the error of the first invalid name.
+func checkNames(names []string) error {
 	for i, name := range names {
 		if err, ok := errors.AsType[*invalidError](checkName(name)); ok {
 			return invalid("names[%d]: %s", i, err.text)
@@ -158,6 +170,7 @@ func checkDoAll(
 // reads the clocks as a lockContext does.
 type lockSet struct {
 	context.Context
+	parent context.Context
 	cancel context.CancelCauseFunc
 	locks  []*Lock // in the order of their names; constant once acquire has returned
 }
@@ -174,6 +187,7 @@ func (s *lockSet) acquire(names []string, take takeFunc, opts []LockOption) erro
 		}
 		s.locks = append(s.locks, l)
 		l.mu.Lock()
+		l.caller = callerWatch{}
 		l.cancelAtEnd(s.cancel)
 		l.mu.Unlock()
 	}
@@ -215,6 +229,14 @@ func (s *lockSet) unlockAfterWork(ctx context.Context) error {
 	}
 	releasing.Wait()
 	return errors.Join(errs...)
+}
+
+// Value also answers scopeKey.
+func (s *lockSet) Value(key any) any {
+	if key == (scopeKey{}) {
+		return scope{s.Context, s.parent, s.locks}
+	}
+	return s.Context.Value(key)
 }
 
 // Err checks the validity of the locks first.

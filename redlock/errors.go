@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // The kinds of failure. With errors.Is, every error of this package matches at least one of these,
@@ -53,7 +54,8 @@ type RoundError struct {
 	Votes, Quorum, Nodes int
 
 	// Holder is the identity of the other client that has the key on the most nodes, if there is
-	// one. With ErrHeld, that client has a majority.
+	// one. With ErrHeld, that client has a majority. After a wait, Holder is "an earlier waiter" if
+	// the lock was just passing to one.
 	Holder string
 	// Remaining is how long Holder's lock lasts unless it is renewed, or math.MaxInt64 if its keys
 	// never expire. If too few nodes vote because they are new or restarted, Remaining is instead
@@ -196,6 +198,11 @@ func (e *NodeError) reason() string { return fmt.Sprintf("%s: %v", e.Op, e.Err) 
 
 // Unwrap returns the node's own error.
 func (e *NodeError) Unwrap() error { return e.Err }
+
+// A WaitError says that a node does not vote yet, because it is in quarantine. errors.As finds a
+// *WaitError in the error of such a node. Its field Left is the time until the node votes; see
+// [quorum.WaitError] for the others.
+type WaitError = quorum.WaitError
 
 // invalid returns an error that matches ErrInvalid.
 func invalid(format string, args ...any) error {

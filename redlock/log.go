@@ -1,7 +1,6 @@
 package redlock
 
 import (
-	"errors"
 	"sync/atomic"
 	"time"
 
@@ -74,25 +73,6 @@ func (c *Client) logNoQuorum(last *RoundError) {
 		return
 	}
 	c.log.Warn("redlock: Lock is waiting for a quorum", "name", last.Name, "error", last)
-}
-
-// selfWaitThreshold is how long a call waits for its own client's lock before a warning is logged.
-const selfWaitThreshold = 10 * time.Second
-
-// logSelfWait warns that a call waits for a lock held under this client's own identity. A nested
-// Lock of the same name deadlocks, and without a deadline it would do so silently. It logs only
-// once a minute, because other goroutines of the program may be waiting legitimately.
-func (c *Client) logSelfWait(last *RoundError, called time.Time) {
-	if last.Holder != c.cfg.Identity || !errors.Is(last, ErrHeld) ||
-		time.Since(called) < selfWaitThreshold {
-		return
-	}
-	if !onceAMinute(&c.loggedDeadlockAt, c.clock.Now().Mono) {
-		return
-	}
-	c.log.Warn("redlock: Lock is waiting for a lock held under this client's own identity;"+
-		" if the caller holds the lock, this is a deadlock",
-		"name", last.Name, "holder", last.Holder)
 }
 
 // onceAMinute reports whether a minute has passed since the time in loggedAt. If so, it stores now.

@@ -165,25 +165,6 @@ func TestLargeMaxTTLOfAnotherClientIsExplained(t *testing.T) {
 	})
 }
 
-func TestNestedLockLogsAWarning(t *testing.T) {
-	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		var logs logBuffer
-		u := f.user(redlock.Config{Logger: logs.logger()})
-		err := u.Do(f.Context(), "nested", func(ctx context.Context, _ *redlock.Lock) error {
-			_, err := u.Lock(f.withTimeout(50*time.Second), "nested")
-			return err
-		})
-		f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
-		if n := strings.Count(logs.String(), "own identity"); n != 1 {
-			t.Errorf("%d self-wait warnings in 50 s, want one:\n%s", n, &logs)
-		}
-		if !strings.Contains(logs.String(), "name=nested") {
-			t.Errorf("the name is missing:\n%s", &logs)
-		}
-	})
-}
-
 func TestLossAndReturnOfTheQuorumAreLogged(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// A LockOption changes one call of TryLock, Lock, Do, DoAll or Resume.
+// A LockOption changes one call that takes a lock, such as TryLock, Lock, Do or Resume.
 type LockOption func(*lockOptions)
 
 type lockOptions struct {

@@ -38,6 +38,7 @@ func (l *Lock) onDue() {
 	due := !l.options.noRenewal && !l.renewing && l.client.clock.Now().Until(l.renewAt) <= 0
 	if due {
 		l.renewing = true
+		l.logIfForgotten()
 	}
 	l.client.renewer.schedule(l, l.nextDue())
 	if due {

@@ -93,6 +93,9 @@ func (l *Lock) release(ctx context.Context) *releaseCall {
 // decided handles the result of the release. It must not block.
 func (call *releaseCall) decided(got quorum.ReleaseResult) {
 	l, c := call.lock, call.lock.client
+	if got.Awaited {
+		c.awaited.add(l.name)
+	}
 	err := c.releaseError(l.name, got, call.lostBefore, call.retry)
 	if err != nil || call.retry || got.Missed.Len() < c.engine.Quorum() {
 		call.finish(got, err)

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -34,12 +35,36 @@ type waiter struct {
 	name         string
 	calledAt     time.Time // when the call began
 	sub          *quorum.Subscription
+	ready        <-chan struct{} // of a new subscription, until the next wait
 	blockers     *quorum.BlockerWatch
 	lastOutcome  quorum.Outcome // of the last attempt
 	unresponsive string         // a notified client that did not respond; the nodes dequeue it
 	pause        time.Duration  // the last delay
 	held         bool           // the lock was held at the last try
 	holder       string         // the holder at the last try
+	yieldedAt    int            // clients ahead, if the last wait lasted for an earlier waiter's head start
+	selfWait     selfWait
+
+	// onBlocked is set if the call waits for other names too. It is called before each wait, with
+	// the nodes' last answer or nil.
+	onBlocked func(*RoundError)
+}
+
+func (w *waiter) reportBlocked(last *RoundError) {
+	if w.onBlocked != nil {
+		w.onBlocked(last)
+	}
+}
+
+// listen subscribes to the releases of the lock. Further attempts go through the nodes' wait queue.
+func (w *waiter) listen() {
+	w.sub = w.client.engine.Listen(w.name, w.calledAt)
+	w.ready = w.sub.Ready()
+}
+
+// isYielding reports whether the last attempt found the lock free, but kept for an earlier waiter.
+func (w *waiter) isYielding() bool {
+	return w.lastOutcome.Verdict == vote.Held && w.lastOutcome.Holder == script.EarlierWaiter
 }
 
 // acquire makes one attempt. With a waiter, a refusal also enters the client in the nodes' wait
@@ -53,14 +78,16 @@ func (c *Client) acquire(ctx context.Context, w *waiter, claim quorum.Claim) quo
 	return w.lastOutcome
 }
 
-// close ends the wait. The subscription is kept if the waiter has won or another call is queued
-// behind it.
+// close ends the wait. The subscription is kept if the waiter has won, may have won another name,
+// or has another call queued behind it.
 func (w *waiter) close(won bool) {
-	switch {
-	case w.sub == nil: // never subscribed
-	case won || w.client.queues.length(w.name) > 1:
+	if w.sub == nil {
+		return
+	}
+	w.sub.Leave(w.lastOutcome)
+	if won || w.onBlocked != nil || w.client.queues.length(w.name) > 1 {
 		w.sub.Close()
-	default:
+	} else {
 		w.sub.GiveUp()
 	}
 }
@@ -68,15 +95,21 @@ func (w *waiter) close(won bool) {
 // wait returns true when it is time to ask for the lock again, and false if ctx has ended or the
 // client is closed. last is the nodes' last answer.
 func (w *waiter) wait(ctx context.Context, last *RoundError) bool {
-	w.client.logSelfWait(last, w.calledAt)
+	w.logSelfWait(ctx, last)
+	stalled := w.isYielding() && w.yieldedAt > 0 && w.lastOutcome.WaitersAhead >= w.yieldedAt
+	w.unresponsive, w.yieldedAt = "", 0
+	if stalled { // the head start has passed, the lock is free, and the queue has not moved
+		w.unresponsive = quorum.Anybody
+		return true
+	}
 	d := w.nextDelay(last)
-	var ready <-chan struct{}
 	if (w.held || w.lastOutcome.Recheck > 0) && w.sub == nil {
-		// Subscribe, then ask once more, because the lock may be released between the refusal and
-		// the start of the subscription. That attempt also enters the client in the nodes' wait
-		// queue.
-		w.sub = w.client.engine.Listen(w.name, w.calledAt)
-		ready, d = w.sub.Ready(), min(d, w.client.cfg.NodeTimeout)
+		w.listen()
+	}
+	// Ask once more when a subscription has begun, because the lock may have been released before.
+	ready := w.ready
+	if ready != nil {
+		w.ready, d = nil, min(d, w.client.cfg.NodeTimeout)
 	}
 	var freed <-chan string
 	if w.sub != nil {
@@ -86,13 +119,15 @@ func (w *waiter) wait(ctx context.Context, last *RoundError) bool {
 	defer timer.Stop()
 	select {
 	case <-ready:
-		w.unresponsive, w.pause = "", 0
+		w.pause = 0
 	case w.unresponsive = <-freed:
 		w.pause = 0
 	case <-timer.C:
-		// The lock may have been released to a waiter that did not respond. That waiter must be
-		// removed from the queue, or the next release notifies it again.
-		w.unresponsive = quorum.Anybody
+		if w.isYielding() {
+			w.yieldedAt, w.pause = w.lastOutcome.WaitersAhead, 0
+		} else if !w.held { // an unresponsive waiter in only some queues may have split the votes
+			w.unresponsive = quorum.Anybody
+		}
 	case <-ctx.Done():
 		return false
 	case <-w.client.closing:

@@ -28,6 +28,13 @@ const (
 // lock is free.
 const EmptyToken = `""`
 
+// EarlierWaiter is the owner token that await.lua reports while it keeps a free lock for another
+// client. Its random part is empty, so it wins every tie.
+const EarlierWaiter = "ql1:an earlier waiter/"
+
+// ReleasedToWaiter is the reply of a release that has notified a waiter.
+const ReleasedToWaiter = "+ w"
+
 // A Reply is the parsed reply of a script. Times count from the Unix epoch, by the node's clock.
 // Since, VotesFrom and MaxTTL are 0 if the restart guard is off.
 type Reply struct {
@@ -159,8 +166,13 @@ func NodeTime(text string) time.Duration {
 	return reply.Time
 }
 
-// ParseRelease parses the reply of release.lua or raise.lua.
-func ParseRelease(text string) (Reply, error) { return parseShort(text, false) }
+// ParseRelease parses the reply of release.lua, leave.lua or raise.lua.
+func ParseRelease(text string) (Reply, error) {
+	if text == ReleasedToWaiter {
+		return Reply{Letter: Done}, nil
+	}
+	return parseShort(text, false)
+}
 
 func parseShort(text string, timed bool) (Reply, error) {
 	reply, rest, err := parseHead(text, "+0-", timed)

@@ -55,6 +55,12 @@ var raiseText string
 //go:embed release.lua
 var releaseText string
 
+//go:embed notify.lua
+var notifyText string
+
+//go:embed leave.lua
+var leaveText string
+
 //go:embed admit.lua
 var admitText string
 
@@ -124,7 +130,9 @@ var (
 	Extend = needsKey(timed(newScriptWithMany("extend", extendText,
 		shape{keys: 2, args: 3, ownKeys: 2, ownArgs: 1})))
 	Raise   = needsKey(newScript("raise", raiseText, 2))
-	Release = newScriptWithMany("release", releaseText, shape{keys: 2, args: 3, ownKeys: 2, ownArgs: 1})
+	Release = newScriptWithMany("release", notifyText+releaseText,
+		shape{keys: 2, args: 3, ownKeys: 2, ownArgs: 1})
+	Leave   = newScript("leave", notifyText+leaveText, 2)
 	Swap    = needsKey(timed(newScript("swap", maxTTLText+swapText, 3)))
 	Inspect = timed(newScript("inspect", inspectText, 2))
 	Admit   = timed(newScript("admit", maxTTLText+admitText, 1))

@@ -55,7 +55,7 @@ type errorPool struct{ err error }
 func (p errorPool) Get(context.Context) (redis.Conn, error) { return nil, p.err }
 
 // New is like Pools, for programs that have no redlock.Client yet. Pass the clients that will later
-// go into redlock's Config.Clients, one for each independent node. The pools never close them. If
+// go into redlock's Config.Redis, one for each independent node. The pools never close them. If
 // clients are nil or given twice, one error names them all.
 //
 // A command returns when its context ends, regardless of the client's timeouts and retries. This

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"strconv"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
@@ -58,6 +59,16 @@ func (b *Builder) AsAwait(buf *AcquireBuffer, name string, ttl time.Duration, w 
 		w.Channel, w.Since, ceilMillis(QueueTTL), w.Gone)
 	common.Keys = append(common.Keys, b.Keys.Queue(name))
 	buf.Script, buf.Common = script.Await, &common
+}
+
+// Leave returns the command that removes a waiter from the wait queue. Unless the waiter has won,
+// a node on which the lock is free notifies the next one.
+func (b *Builder) Leave(name string, w Waiter, won bool) *redisnode.Command {
+	key, event := b.Keys.Lock(name), ""
+	if !won {
+		event = w.Channel + strconv.FormatInt(w.Since, 10)
+	}
+	return newCommand(script.Leave, key, key, b.Keys.Queue(name), w.Channel, event)
 }
 
 // Extend returns the command that extends a lock if the key still has this owner token. With

@@ -24,13 +24,13 @@ var (
 // explainCluster says what to configure for a member of a cluster that the node cannot follow.
 func explainCluster(prefix string) error {
 	if redisnode.HasHashTag(prefix) {
-		return fmt.Errorf("%w. Pass a *redis.ClusterClient in Clusters, or the member's address in"+
-			" Addrs", errCluster)
+		return fmt.Errorf("%w. Pass a *redis.ClusterClient in Redis or Clusters, or the member's"+
+			" address in Addrs", errCluster)
 	}
 	tagged := redisnode.SuggestPrefix(prefix)
 	return fmt.Errorf("%w, which needs a hash tag in the key prefix%s. Set Prefix: %q in"+
 		" redlock.Config (for the command, -prefix '%[3]s'), and list the cluster once, in Addrs or"+
-		" Clusters", errCluster, redisnode.EmptyTagNote(prefix), tagged)
+		" Redis", errCluster, redisnode.EmptyTagNote(prefix), tagged)
 }
 
 // serverInfo caches what a node's server reports about itself, and whether the server is

@@ -1,0 +1,195 @@
+package redlock
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/keyspace"
+)
+
+const (
+	// maxSlots limits the names of LockAny, because a call that waits asks for each of them.
+	maxSlots = 64
+	// slotsHint explains an empty list of names.
+	slotsHint = "Slots returns no names unless its count is 1 to 64"
+)
+
+// Slots returns the n names of a semaphore, for DoAny, LockAny and TryLockAny: name, name#2, name#3
+// and so on. A client that takes the plain name therefore counts towards the limit. While clients
+// disagree on n, the largest applies.
+//
+// Unless n is 1 to 64, Slots returns nil, which those methods and DoAll reject with ErrInvalid.
+func Slots(name string, n int) []string {
+	if n < 1 || n > maxSlots {
+		return nil
+	}
+	names := append(make([]string, 0, n), name)
+	for i := 2; i <= n; i++ {
+		names = append(names, name+"#"+strconv.Itoa(i))
+	}
+	return names
+}
+
+// DoAny is like Do, but takes one of the names with LockAny. With Slots(name, n), at most n calls
+// in all processes hold a lock at a time.
+func (c *Client) DoAny(
+	ctx context.Context, names []string, fn func(context.Context, *Lock) error, opts ...LockOption,
+) error {
+	take := func(ctx context.Context, _ string, opts ...LockOption) (*Lock, error) {
+		return c.LockAny(ctx, names, opts...)
+	}
+	return c.do(ctx, "", take, fn, opts)
+}
+
+// TryLockAny calls TryLock for 1 to 64 names, one by one in random order, until it gets a lock. The
+// error matches ErrHeld if each name was held when it was tried. The other errors are those of
+// TryLock. If too few nodes vote, no further name is tried.
+func (c *Client) TryLockAny(
+	ctx context.Context, names []string, opts ...LockOption,
+) (*Lock, error) {
+	names, err := distinctNames(names)
+	if err != nil {
+		return nil, withOp("lock", "", err)
+	}
+	var refusal error
+	for _, i := range rand.Perm(len(names)) {
+		l, err := c.TryLock(ctx, names[i], opts...)
+		if !isContended(err) {
+			return l, err
+		}
+		if refusal == nil || !errors.Is(err, ErrHeld) {
+			refusal = err
+		}
+	}
+	return nil, refusal
+}
+
+// isContended reports whether a try failed because of other clients, so another name may be free.
+func isContended(err error) bool {
+	round, ok := errors.AsType[*RoundError](err)
+	return ok && round.Holder != "" && round.Nodes-len(round.Errs) >= round.Quorum
+}
+
+// LockAny is like Lock, but takes whichever of 1 to 64 names is free first; Lock.Name says which.
+// Equal names count once. Fencing tokens can be compared only between holders of one name.
+//
+// While all names are held, a call waits in the queue of each, so its cost grows with their number.
+// If it wins a second name, it releases that at once despite WithMinHold; the Observer sees this.
+func (c *Client) LockAny(ctx context.Context, names []string, opts ...LockOption) (*Lock, error) {
+	names, err := distinctNames(names)
+	if err != nil {
+		return nil, withOp("lock", "", err)
+	}
+	o, err := c.options(opts)
+	if err != nil {
+		return nil, withOp("lock", names[0], err)
+	}
+	if err := c.checkAndRegisterCall(ctx, "lock", names[0]); err != nil {
+		return nil, err
+	}
+	defer c.calls.Done()
+	if !slices.ContainsFunc(names, func(name string) bool { return !c.endsWithLock(ctx, name) }) {
+		return nil, withOp("lock", names[0], errNested)
+	}
+	r := &race{client: c, names: names, options: o, calledAt: time.Now(),
+		queue: keyspace.Reserved + "any:" + strings.Join(names, "\x00")}
+	return r.run(ctx)
+}
+
+// distinctNames validates the names of LockAny, and returns a sorted copy without repetitions.
+func distinctNames(names []string) ([]string, error) {
+	switch {
+	case len(names) == 0:
+		return nil, invalid("names is empty; %s", slotsHint)
+	case len(names) > maxSlots:
+		return nil, invalid("%d names; pass at most %d", len(names), maxSlots)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names))), checkNames(names)
+}
+
+// errRaceOver is the cause with which a race cancels its remaining waits.
+var errRaceOver = errors.New("redlock: the wait for another name has ended")
+
+// A race holds the waits of one LockAny, one for each name. The first that ends cancels the others.
+type race struct {
+	client   *Client
+	names    []string
+	queue    string // in Client.queues, for the calls with the same names
+	options  lockOptions
+	calledAt time.Time
+	cancel   context.CancelCauseFunc
+	waits    sync.WaitGroup
+
+	mu  sync.Mutex // guards the fields below
+	won *Lock
+	err error // of the first wait that failed
+}
+
+// run returns when all waits have ended. Of a client's calls with the same names, only the oldest
+// asks the nodes.
+func (r *race) run(ctx context.Context) (*Lock, error) {
+	c := r.client
+	entry := c.queues.join(r.queue)
+	defer c.queues.leave(r.queue, entry)
+	if err := c.awaitTurn(ctx, r.names[0], r.queue, entry); err != nil {
+		return nil, err
+	}
+	rand.Shuffle(len(r.names), func(i, j int) { r.names[i], r.names[j] = r.names[j], r.names[i] })
+	var racing context.Context
+	racing, r.cancel = context.WithCancelCause(ctx)
+	r.start(racing, 0)
+	r.waits.Wait()
+	if l := r.won; l != nil {
+		caller := watchCaller(ctx, l.name)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.caller = caller
+		return l, nil
+	}
+	if last := c.queues.last(r.queue); last != nil && ctx.Err() != nil {
+		return nil, c.waitError(ctx, last.Name, last) // r.err may be of an interrupted attempt
+	}
+	return nil, r.err
+}
+
+// start waits for name i. If that name is not free, two further waits start. A call thus sends one
+// request if most names are free, and still reaches 64 names in seven round trips.
+func (r *race) start(ctx context.Context, i int) {
+	if i >= len(r.names) {
+		return
+	}
+	widen := sync.OnceFunc(func() {
+		r.start(ctx, 2*i+1)
+		r.start(ctx, 2*i+2)
+	})
+	w := &waiter{client: r.client, name: r.names[i], calledAt: r.calledAt}
+	w.onBlocked = func(last *RoundError) {
+		if last != nil {
+			r.client.queues.setLast(r.queue, last)
+		}
+		widen()
+	}
+	r.waits.Go(func() { r.finish(w.lock(ctx, r.options)) })
+}
+
+// finish records the result of one wait, and cancels the others.
+func (r *race) finish(l *Lock, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.cancel(errRaceOver)
+	switch {
+	case l != nil && r.won == nil:
+		r.won = l
+	case l != nil:
+		surplus := lockSet{locks: []*Lock{l}}
+		go surplus.abandon(l.base) // ends within 2 x NodeTimeout, as Unlock does
+	case r.err == nil:
+		r.err = err
+	}
+}

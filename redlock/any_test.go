@@ -1,0 +1,91 @@
+package redlock_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+func TestBadSlotsAreRejected(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		u, ctx := f.user(redlock.Config{}), f.Context()
+		check := func(names []string, want string) {
+			_, err := u.TryLockAny(ctx, names)
+			for _, err := range []error{err, u.DoAny(ctx, names, workFor(0))} {
+				if !errors.Is(err, redlock.ErrInvalid) || !contains(fmt.Sprint(err), want) {
+					f.Errorf("got %v, want ErrInvalid with %q", err, want)
+				}
+			}
+		}
+		for _, n := range []int{math.MinInt, -1, 0, 65, math.MaxInt} {
+			check(redlock.Slots("k", n), "count is 1 to 64")
+		}
+		check(append(redlock.Slots("k", 64), "more"), "65 names; pass at most 64")
+		check(redlock.Slots("", 2), "names[0]: name is empty")
+		check([]string{"z", "ql:k"}, "names[1]")
+		f.wantErr(u.DoAny(ctx, []string{"k"}, nil), redlock.ErrInvalid)
+		f.wantErr(u.DoAny(ctx, []string{"k"}, workFor(0), nil), redlock.ErrInvalid)
+		f.wantErr(new(redlock.Client).DoAny(ctx, []string{"k"}, workFor(0)), redlock.ErrInvalid)
+	})
+}
+
+func TestASemaphoreFillsUpAndThenRefuses(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		u, slots := f.userAt(time.Millisecond), redlock.Slots("k", 3)
+		f.mustLock(u, "k")
+		second, err := u.TryLockAny(f.Context(), slots)
+		f.wantErr(err)
+		third, err := u.LockAny(second.Context(), slots) // nested, but another slot is free
+		f.wantErr(err)
+		f.wantHeld(third)
+		if want := []string{"k", "k#2", "k#3"}; !slices.Equal(slots, want) {
+			f.Errorf("got %q, want %q", slots, want)
+		}
+		_, err = u.TryLockAny(f.Context(), slots)
+		f.wantErr(err, redlock.ErrHeld)
+		_, err = u.LockAny(f.withTimeout(time.Second), slots)
+		f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+
+		u.cut(true, 0, 1)
+		began := time.Now()
+		_, err = u.TryLockAny(f.Context(), redlock.Slots("other", 64))
+		f.wantErr(err, redlock.ErrNoQuorum)
+		f.wantTook(began, 0, time.Second)
+		time.AfterFunc(time.Second, func() { u.Close() })
+		f.wantErr(u.DoAny(f.Context(), slots, workFor(0)), redlock.ErrClosed)
+	})
+}
+
+// All releases notify the same first waiter, which must pass on the slots that it does not need.
+func TestSlotsThatAreFreedTogetherAreAllTaken(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		slots, won := redlock.Slots("k", 4), make(chan error)
+		queue := func(context.Context, []*redlock.Lock) error {
+			for range slots {
+				u := f.userAt(time.Millisecond)
+				go func() {
+					_, err := u.LockAny(f.withTimeout(time.Minute), slots,
+						redlock.WithMinHold(5*time.Second))
+					won <- err
+				}()
+				time.Sleep(time.Second)
+			}
+			return nil
+		}
+		f.wantErr(f.user(redlock.Config{}).DoAll(f.Context(), slots, queue))
+		freed := time.Now()
+		for range slots {
+			f.wantErr(<-won)
+		}
+		f.wantTook(freed, 0, 100*time.Millisecond)
+	})
+}

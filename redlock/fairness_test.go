@@ -1,0 +1,152 @@
+package redlock_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// userAt returns a connected user with the given round trip to each node.
+func (f *fixture) userAt(roundTrip time.Duration) *user {
+	u := f.user(redlock.Config{})
+	f.warmUp(u)
+	for _, link := range u.links {
+		link.Faults().DelayRequests(fakenode.Fixed(roundTrip / 2))
+		link.Faults().DelayReplies(fakenode.Fixed(roundTrip / 2))
+	}
+	return u
+}
+
+// workFor returns a function for Do that takes d.
+func workFor(d time.Duration) func(context.Context, *redlock.Lock) error {
+	return func(context.Context, *redlock.Lock) error {
+		time.Sleep(d)
+		return nil
+	}
+}
+
+func TestLoopsAtUnequalDistancesShareALock(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for name, tc := range map[string]struct {
+		nodes, down, near, slots int
+		far, hold                time.Duration
+		opts                     []redlock.LockOption
+	}{
+		"short holds":   {nodes: 1, near: 1, far: 3 * ms, hold: ms},
+		"long holds":    {nodes: 3, near: 1, far: 3 * ms, hold: 20 * ms},
+		"beyond a poll": {nodes: 3, near: 2, far: 10 * ms, hold: 3 * time.Second},
+		"a node down":   {nodes: 3, down: 1, near: 3, far: 5 * ms, hold: 5 * ms},
+		"a semaphore":   {nodes: 3, near: 4, slots: 2, far: 5 * ms, hold: 10 * ms},
+		"expiring keys": {nodes: 3, near: 2, far: 10 * ms, hold: 20 * ms,
+			opts: []redlock.LockOption{redlock.WithMinHold(70 * ms)}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, tc.nodes, func(f *fixture) {
+				users := []*user{f.userAt(tc.far)}
+				for range tc.near {
+					users = append(users, f.userAt(ms))
+				}
+				for _, n := range f.nodes[:tc.down] {
+					n.Faults().Down(true)
+				}
+				ctx, turns := f.withTimeout(40*(tc.hold+tc.far)), make([]int, len(users))
+				do := func(u *user) error {
+					if tc.slots > 0 {
+						return u.DoAny(ctx, redlock.Slots("k", tc.slots), workFor(tc.hold))
+					}
+					return u.Do(ctx, "k", workFor(tc.hold), tc.opts...)
+				}
+				var all sync.WaitGroup
+				for i, u := range users {
+					all.Go(func() {
+						for do(u) == nil {
+							turns[i]++
+						}
+					})
+				}
+				all.Wait()
+				if 2*slices.Min(turns) <= slices.Max(turns) {
+					f.Errorf("got %v turns, want about equal shares", turns)
+				}
+			})
+		})
+	}
+}
+
+// The head start is an eighth of the wait, so it covers a round trip after eight of them.
+func TestADistantWaiterIsOvertakenForEightRoundTrips(t *testing.T) {
+	t.Parallel()
+	for _, roundTrip := range []time.Duration{70 * time.Millisecond, 200 * time.Millisecond} {
+		inBubble(t, 3, func(f *fixture) {
+			far := f.userAt(roundTrip)
+			ctx, cancel := context.WithTimeout(f.Context(), 10*time.Second)
+			var all sync.WaitGroup
+			for range 3 {
+				u := f.userAt(time.Millisecond)
+				all.Go(func() {
+					for u.Do(ctx, "k", workFor(50*time.Millisecond)) == nil {
+					}
+				})
+			}
+			time.Sleep(100 * time.Millisecond)
+			began := time.Now()
+			_, err := far.Lock(ctx, "k")
+			f.wantErr(err)
+			f.wantTook(began, 0, 12*roundTrip)
+			cancel()
+			all.Wait()
+		})
+	}
+}
+
+// The first waiter is cut off. The last one, its substitute, gives up around the release.
+func TestAFreeLockDoesNotWaitForDepartedWaiters(t *testing.T) {
+	t.Parallel()
+	for _, after := range []time.Duration{-10 * time.Millisecond, 0, 10 * time.Millisecond} {
+		t.Run(fmt.Sprint(after), func(t *testing.T) {
+			inBubble(t, 3, func(f *fixture) {
+				l := f.mustLock(f.user(redlock.Config{}), "k")
+				first, last := f.userAt(time.Millisecond), f.userAt(time.Millisecond)
+				go first.Lock(f.Context(), "k")
+				time.Sleep(time.Second)
+				won := f.lockInBackground(f.userAt(time.Millisecond), "k")
+				time.Sleep(8 * time.Second)
+				go last.Lock(f.withTimeout(100*time.Millisecond+after), "k")
+				first.cut(true, 0, 1, 2)
+				time.Sleep(100 * time.Millisecond)
+				freed := time.Now()
+				f.wantErr(l.Unlock(f.Context()))
+				<-won
+				f.wantTook(freed, 0, 300*time.Millisecond)
+			})
+		})
+	}
+}
+
+// One node refuses the winner, because the release reaches it late. It must not go on keeping the
+// lock for that client, or the next holder would have a bare majority.
+func TestAWinnerLeavesTheQueuesOfAllNodes(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		holder := f.user(redlock.Config{})
+		second, third := f.userAt(time.Millisecond), f.userAt(time.Millisecond)
+		f.warmUp(holder)
+		l := f.mustLock(holder, "k")
+		holder.links[2].Faults().DelayRequests(fakenode.Fixed(10 * time.Millisecond))
+		go second.Do(f.Context(), "k", workFor(20*time.Millisecond))
+		time.Sleep(20 * time.Millisecond)
+		go third.Lock(f.Context(), "k")
+		time.Sleep(20 * time.Millisecond)
+		f.wantErr(l.Unlock(f.Context()))
+		time.Sleep(100 * time.Millisecond)
+		f.wantKeys("k", 3)
+	})
+}
