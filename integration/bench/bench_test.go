@@ -25,7 +25,7 @@ func TestSuitesPrintTheirTables(t *testing.T) {
 		want string
 	}{
 		"locks":    {run{rounds: 2, duration: moment}, "1 node, fsync, 64 callers bare scripts"},
-		"handoff":  {run{rounds: 1, duration: moment}, "16 waiters redsync fail-fast"},
+		"handoff":  {run{rounds: 1, duration: moment, only: "1+1"}, "1+1, 1-20 ms bsm/redislock"},
 		"election": {run{rounds: 5}, "20 quorumlock 0 0"},
 		"tick":     {run{replicas: 1, duration: 5 * time.Second}, "messages/tick 1"},
 		"idle":     {run{duration: moment}, "10 jobs on 3 replicas"},

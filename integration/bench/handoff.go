@@ -28,7 +28,7 @@ func handoffs(ctx context.Context, r *run) (report.Table, error) {
 		for i, lib := range r.libraries {
 			group := &contenders{lib: lib}
 			all[i] = contestant{lib.Name, lib.PlainCommands, group.passLock, group.close}
-			err = errors.Join(err, group.open(ctx, r.nodes.Addrs(), waiters+1))
+			err = errors.Join(err, group.open(ctx, r.nodes.Addrs(), waiters+1, nil))
 		}
 		if err == nil {
 			err = r.takeTurns(ctx, &t, fmt.Sprint(waiters, " waiters"), r.nodes, all)
@@ -37,7 +37,9 @@ func handoffs(ctx context.Context, r *run) (report.Table, error) {
 			return t, err
 		}
 	}
-	return t, nil
+	shares, err := fairness(ctx, r)
+	t.Next = &shares
+	return t, err
 }
 
 // contenders are clients of one library that compete for a lock.
@@ -46,14 +48,15 @@ type contenders struct {
 	clients []peers.Client
 }
 
-func (c *contenders) open(ctx context.Context, addrs []string, count int) error {
-	for i := range count {
-		client, err := c.lib.Open(ctx, addrs, nil)
+// open adds count clients.
+func (c *contenders) open(ctx context.Context, addrs []string, count int, dial peers.Dialer) error {
+	for range count {
+		client, err := c.lib.Open(ctx, addrs, dial)
 		if err != nil {
 			return err
 		}
 		c.clients = append(c.clients, client)
-		if err := peers.WarmUp(ctx, client, c.lib.Key("warm up", count, i)); err != nil {
+		if err := peers.WarmUp(ctx, client, c.lib.Key("warm up", time.Now().UnixNano())); err != nil {
 			return err
 		}
 	}

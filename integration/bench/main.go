@@ -65,7 +65,7 @@ func main() {
 	flag.IntVar(&r.rounds, "rounds", 0, "locks, handoff: rounds (default 5); election: 300")
 	flag.DurationVar(&r.duration, "for", 0, "locks, handoff: one turn (default 700ms); tick: the"+
 		" whole measurement (default 30s); fleet: the period of the jobs (default 1m); idle: 5m")
-	flag.StringVar(&r.only, "case", "", "locks: only the cases whose names contain this text")
+	flag.StringVar(&r.only, "case", "", "locks, handoff: only the cases whose names contain this")
 	flag.IntVar(&r.replicas, "replicas", 0, "tick: replicas (default 3); fleet: 50")
 	flag.IntVar(&r.jobs, "jobs", 0, "fleet: jobs (default 1000)")
 	flag.BoolVar(&r.spread, "spread", false, "fleet: spread the jobs over the period's seconds")

@@ -30,7 +30,9 @@ func OpenQuorumlock(configure func(*redlock.Config)) OpenFunc {
 			cfg.Addrs = addrs
 		} else {
 			q.Redis = DialAll(addrs, dial)
-			cfg.Clients = q.Redis
+			for _, client := range q.Redis {
+				cfg.Redis = append(cfg.Redis, client)
+			}
 			if err := Connect(ctx, q.Redis, warmConns); err != nil {
 				return nil, errors.Join(err, CloseAll(q.Redis))
 			}

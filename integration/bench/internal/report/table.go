@@ -13,6 +13,7 @@ type Table struct {
 	Method  string // a paragraph that says what was measured and how
 	Columns []Column
 	Rows    [][]string
+	Next    *Table // printed below this one; may be nil
 }
 
 // A Column describes one column of a Table.
@@ -71,6 +72,9 @@ func (t *Table) String() string {
 			}
 		}
 		b.WriteString(strings.TrimRight(strings.Join(cells, "  "), " ") + "\n")
+	}
+	if t.Next != nil {
+		b.WriteString("\n" + t.Next.String())
 	}
 	return b.String()
 }
