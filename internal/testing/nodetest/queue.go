@@ -144,6 +144,35 @@ var queueCases = []testCase{
 			f.Errorf("TTL of an empty queue: got %v, want no key", left)
 		}
 	}},
+	{"a last waiter that no longer listens is no substitute", func(f *fixture) {
+		rec, channels := f.fillQueue(2)
+		f.joinQueue("no subscriber", 100)
+		rec.releaseAndWant("ql1:me/1", channels[0], channels[1])
+	}},
+	{"a free lock is kept for an earlier waiter that listens, and wakes it", func(f *fixture) {
+		rec, channels := f.fillQueue(2)
+		f.joinQueue("no subscriber", -1)
+		f.parsed(ReleaseSilently(f.keys, "ql1:me/1"), script.ParseRelease, script.Done)
+		got := f.joinQueue(channels[1], 1)
+		if got.Holder != script.EarlierWaiter || got.Left != 250*time.Millisecond {
+			f.Errorf("got %+v, want the longest head start of an earlier waiter", got)
+		}
+		rec.wantEvent(redisnode.Event{Kind: redisnode.Published, Channel: channels[0], Payload: "0   "})
+		f.lockAsWaiter("ql1:me/2", channels[0], "")
+	}},
+	{"a waiter that leaves passes on a free lock", func(f *fixture) {
+		rec, channels := f.fillQueue(4)
+		leave := func(channel, event string) {
+			f.parsed(Command(script.Leave, f.keys.Lock, f.keys.Queue, channel, event),
+				script.ParseRelease, script.Done)
+		}
+		leave(channels[0], "while held")
+		rec.releaseAndWant("ql1:me/1", channels[1], channels[3])
+		leave(channels[1], "") // it has won on other nodes
+		leave(channels[2], "event")
+		rec.wantEvent(redisnode.Event{Kind: redisnode.Published, Channel: channels[3],
+			Payload: "1 " + tail(channels[3]) + " 3 event"})
+	}},
 	{"a lock without waiters leaves no queue", func(f *fixture) {
 		f.lock("ql1:me/1")
 		f.release("ql1:me/1", script.Done)

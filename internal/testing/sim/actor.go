@@ -26,12 +26,14 @@ func (cl *cluster) newActor(c *client, i int) *actor {
 func (a *actor) run() {
 	time.Sleep(upTo(a.rand, a.NodeTimeout/4))
 	for a.events.Load() < int64(a.Events) {
-		switch a.rand.IntN(9) {
-		case 0, 1, 2:
+		switch n := a.rand.IntN(9); {
+		case a.Slots > 0:
+			a.useSemaphore()
+		case n < 3:
 			a.tryLock()
-		case 3, 4, 5:
+		case n < 6:
 			a.waitForLock()
-		case 6:
+		case n == 6:
 			a.lockUnusedName()
 		default:
 			a.do()

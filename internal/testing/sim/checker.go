@@ -15,7 +15,7 @@ import (
 // maxValidity returns the longest validity of a lock: the TTL minus the smallest drift allowance,
 // which is that of a lock without renewal.
 func maxValidity(ttl time.Duration) time.Duration {
-	return ttl - vote.Drift(ttl, redlock.DefaultDriftFactor)
+	return ttl - vote.Drift(ttl, 0.01)
 }
 
 // A Checker tracks all locks that were won and records every violated invariant.
@@ -23,9 +23,10 @@ type Checker struct {
 	began time.Time
 	trace *seeded.Trace
 
-	mu         sync.Mutex // guards all below
-	names      map[string]*lockHistory
-	violations []string
+	mu          sync.Mutex // guards all below
+	names       map[string]*lockHistory
+	slotHolders []*redlock.Lock // of the semaphore, whatever their names
+	violations  []string
 }
 
 // A lockHistory has the largest fencing token and the recent holds of one lock name.

@@ -24,6 +24,7 @@
 // The invariants are:
 //
 //   - Two locks with the same name are never valid at the same time.
+//   - A semaphore never has more holders than slots.
 //   - When a lock is won, the context of the previous lock is done.
 //   - A lock that has ended never becomes valid again.
 //   - No validity is longer than the TTL minus the drift allowance.

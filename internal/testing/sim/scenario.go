@@ -12,6 +12,7 @@ type Scenario struct {
 	Clients int
 	Actors  int // per client
 	Names   int
+	Slots   int // if not 0, the actors use only a semaphore with so many slots
 	Events  int // at least
 
 	TTL         time.Duration // Config.TTL and MaxTTL

@@ -24,6 +24,22 @@ func TestSchedules(t *testing.T) {
 	runSeeds(t, n, func(i uint64) uint64 { return first + i })
 }
 
+// TestSemaphore runs scenarios in which six to ten actors share two to four slots, always under
+// faults. QUORUMLOCK_SCHEDULES and QUORUMLOCK_SEED apply.
+func TestSemaphore(t *testing.T) {
+	n := seeded.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](200, 6))
+	first := seeded.Number(t, "QUORUMLOCK_SEED", 1)
+	counts := runScenarios(t, n, func(i uint64) *Scenario {
+		s := NewScenario(first + i)
+		s.Slots, s.Actors, s.FaultChanges = 2+int(s.Seed%3), 2, max(s.FaultChanges, 10)
+		return s
+	})
+	t.Logf("the last free slot was taken %d times", counts.Filled.Load())
+	if counts.Filled.Load() == 0 {
+		t.Error("the semaphore was never full, so its limit was not tested")
+	}
+}
+
 // runSeeds runs n scenarios and stops at the first failure. It runs several at a time, because each
 // often waits for its own goroutines.
 func runSeeds(t *testing.T, n uint64, seed func(i uint64) uint64) {
@@ -31,7 +47,7 @@ func runSeeds(t *testing.T, n uint64, seed func(i uint64) uint64) {
 	runScenarios(t, n, func(i uint64) *Scenario { return NewScenario(seed(i)) })
 }
 
-func runScenarios(t *testing.T, n uint64, scenario func(i uint64) *Scenario) {
+func runScenarios(t *testing.T, n uint64, scenario func(i uint64) *Scenario) *Counts {
 	t.Helper()
 	var counts Counts
 	var next atomic.Uint64
@@ -55,6 +71,7 @@ func runScenarios(t *testing.T, n uint64, scenario func(i uint64) *Scenario) {
 	}
 	workers.Wait()
 	t.Logf("%v: %v", time.Since(began).Round(time.Millisecond), &counts)
+	return &counts
 }
 
 // runScenario runs a scenario in its own bubble, and returns the violations.
