@@ -33,7 +33,7 @@ func TestUserSuppliedClientOptions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, 3)
-			userClients := func() (clients []*redis.Client) {
+			userClients := func() (clients []redis.UniversalClient) {
 				for _, addr := range f.Addrs() {
 					o := &redis.Options{Addr: addr}
 					change(o)
@@ -43,8 +43,8 @@ func TestUserSuppliedClientOptions(t *testing.T) {
 				}
 				return clients
 			}
-			a := f.admittedClient(redlock.Config{Clients: userClients()})
-			b := f.newClient(redlock.Config{Clients: userClients()})
+			a := f.admittedClient(redlock.Config{Redis: userClients()})
+			b := f.newClient(redlock.Config{Redis: userClients()})
 			f.useWholeAPI(a, b)
 			// While the lock is held, one node is paused, and another is killed and restarted.
 			contested := f.startContest(a, "k")
@@ -102,13 +102,13 @@ func (f *fixture) useWholeAPI(a, b *redlock.Client) {
 func TestRestartWithPooledConnections(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
-	var clients []*redis.Client
+	var clients []redis.UniversalClient
 	for _, addr := range f.Addrs() {
 		c := redis.NewClient(&redis.Options{Addr: addr, MinIdleConns: 20})
 		t.Cleanup(func() { c.Close() })
 		clients = append(clients, c)
 	}
-	c := f.admittedClient(redlock.Config{Clients: clients})
+	c := f.admittedClient(redlock.Config{Redis: clients})
 	f.unlock(f.mustTryLock(c, "k"))
 	for i, client := range clients {
 		f.waitFor(10*time.Second, "the pool is warm",

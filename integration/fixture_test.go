@@ -36,7 +36,7 @@ func newFixture(t *testing.T, count int, opts ...Option) *fixture {
 // newClient creates a client. By default it uses the fixture's nodes and ttl.
 func (f *fixture) newClient(cfg redlock.Config) *redlock.Client {
 	f.Helper()
-	if cfg.Addrs == nil && cfg.Clients == nil && cfg.Clusters == nil {
+	if cfg.Addrs == nil && cfg.Redis == nil {
 		cfg.Addrs = f.Addrs()
 	}
 	if cfg.TTL == 0 {

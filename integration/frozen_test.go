@@ -59,8 +59,11 @@ func TestTimeoutsHoldWithDefaultRedisClients(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
 	goroutines := f.goroutines()
-	c := f.admittedClient(redlock.Config{Clients: f.defaultRedisClients(),
-		NodeTimeout: 250 * time.Millisecond})
+	cfg := redlock.Config{NodeTimeout: 250 * time.Millisecond}
+	for _, client := range f.defaultRedisClients() {
+		cfg.Redis = append(cfg.Redis, client)
+	}
+	c := f.admittedClient(cfg)
 	l := f.mustTryLock(c, "k", redlock.WithoutRenewal())
 	each(f, 3, f.Nodes, (*Node).Pause)
 	before := goroutines.count()

@@ -71,7 +71,7 @@ func TestNodesWithTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 		f := newFixture(t, 3, WithTLS(own))
-		clients := func(config *tls.Config) (clients []*redis.Client) {
+		clients := func(config *tls.Config) (clients []redis.UniversalClient) {
 			for _, addr := range f.Addrs() {
 				c := redis.NewClient(&redis.Options{Addr: addr, TLSConfig: config})
 				t.Cleanup(func() { c.Close() })
@@ -79,8 +79,8 @@ func TestNodesWithTLS(t *testing.T) {
 			}
 			return clients
 		}
-		a := f.admittedClient(redlock.Config{Clients: clients(own.ClientConfig())})
-		f.basicScenario(a, f.newClient(redlock.Config{Clients: clients(own.ClientConfig())}))
+		a := f.admittedClient(redlock.Config{Redis: clients(own.ClientConfig())})
+		f.basicScenario(a, f.newClient(redlock.Config{Redis: clients(own.ClientConfig())}))
 		l := f.mustTryLock(a, "held")
 		// A client that cannot connect gets ErrNoQuorum, and not ErrHeld.
 		untrusting := f.newClient(redlock.Config{Addrs: f.URLs("rediss", "")})

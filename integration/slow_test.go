@@ -55,7 +55,7 @@ func TestStallsAndDistanceFailNoMoreCallsThanWithRedislock(t *testing.T) {
 			for _, addr := range f.Addrs() {
 				rdb := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
 				defer rdb.Close()
-				cfg.Clients = append(cfg.Clients, rdb)
+				cfg.Redis = append(cfg.Redis, rdb)
 			}
 			c, err := redlock.New(cfg)
 			f.must(err)

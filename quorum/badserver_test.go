@@ -441,7 +441,7 @@ func TestReplyLimitsApplyToEveryKindOfConnection(t *testing.T) {
 // client. Smaller lengths are allocated as declared.
 func TestAUsersClientThatPanics(t *testing.T) {
 	t.Parallel()
-	var clients []*redis.Client
+	var clients []redis.UniversalClient
 	for range 3 {
 		client := redis.NewClient(&redis.Options{Addr: badServer(t,
 			replyAfterSetup("$9000000000000000000\r\n")),
@@ -449,7 +449,7 @@ func TestAUsersClientThatPanics(t *testing.T) {
 		t.Cleanup(func() { client.Close() })
 		clients = append(clients, client)
 	}
-	c, err := redlock.New(redlock.Config{Clients: clients, TTL: 4 * patience, NodeTimeout: patience,
+	c, err := redlock.New(redlock.Config{Redis: clients, TTL: 4 * patience, NodeTimeout: patience,
 		Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)

@@ -153,7 +153,7 @@ func TestConcurrentReadsOfTheLargestRecordsSucceed(t *testing.T) {
 			if kind != "Addrs" {
 				own := redis.NewClient(&redis.Options{Addr: nodes[0].Addr(), PoolSize: 1})
 				defer own.Close()
-				cfg.Addrs, cfg.Clients = nil, []*redis.Client{own}
+				cfg.Addrs, cfg.Redis = nil, []redis.UniversalClient{own}
 			}
 			full := seed{name: strings.Repeat("f", redlock.MaxNameLen-4), jobs: 2, ticks: 516}
 			removed := seed{name: strings.Repeat("r", redlock.MaxNameLen-4), jobs: 1100}

@@ -53,7 +53,7 @@ func startReplica(t *testing.T, addrs []string) replica {
 	t.Helper()
 	clients := clientsOf(t, addrs)
 	ours, err := redlock.New(redlock.Config{
-		Clients: clients, TTL: expiry,
+		Redis: universal(clients), TTL: expiry,
 		NodeTimeout: expiry / 4,
 		Logger:      slog.New(slog.DiscardHandler),
 	})

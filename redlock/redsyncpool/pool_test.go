@@ -68,11 +68,19 @@ func TestNewReportsAllInvalidClients(t *testing.T) {
 	}
 }
 
+// universal converts clients for Config.Redis.
+func universal(clients []*goredis.Client) (all []goredis.UniversalClient) {
+	for _, client := range clients {
+		all = append(all, client)
+	}
+	return all
+}
+
 func TestPoolsUseTheClientsNodes(t *testing.T) {
 	t.Parallel()
 	addrs := embedded.ForTest(t, 3).Addrs()
 	for name, cfg := range map[string]redlock.Config{
-		"Addrs": {Addrs: addrs}, "Clients": {Clients: clientsOf(t, addrs)},
+		"Addrs": {Addrs: addrs}, "Redis": {Redis: universal(clientsOf(t, addrs))},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -62,7 +62,7 @@ func Config(prefix string, ttl time.Duration, addrs ...string) redlock.Config {
 func WithCluster(tb testing.TB, cfg redlock.Config, options *redis.ClusterOptions) redlock.Config {
 	client := redis.NewClusterClient(options)
 	tb.Cleanup(func() { client.Close() })
-	cfg.Addrs, cfg.Clusters = nil, []*redis.ClusterClient{client}
+	cfg.Addrs, cfg.Redis = nil, []redis.UniversalClient{client}
 	return cfg
 }
 

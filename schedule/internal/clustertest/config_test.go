@@ -44,7 +44,7 @@ func TestClientOfOneMemberIsExplained(t *testing.T) {
 	member := redis.NewClient(&redis.Options{Addr: s.primary.Addr()})
 	defer member.Close()
 	cfg := realclient.Config(s.prefix, ttl)
-	cfg.Clients = []*redis.Client{member}
+	cfg.Redis = []redis.UniversalClient{member}
 	wantRefusal(t, connect(t, cfg), "report", redlock.ErrNoQuorum, "Clusters")
 }
 
@@ -77,7 +77,7 @@ func TestClusterThatIsListedThriceHasOneVote(t *testing.T) {
 	byAddrs, byClients := s.byAddr(1), s.byClient(1)
 	for _, member := range []int{0, 2} {
 		byAddrs.Addrs = append(byAddrs.Addrs, s.Nodes[member].Addr())
-		byClients.Clusters = append(byClients.Clusters, s.byClient(member).Clusters...)
+		byClients.Redis = append(byClients.Redis, s.byClient(member).Redis...)
 	}
 	for i, cfg := range []redlock.Config{byAddrs, byClients} {
 		wantRefusal(t, connect(t, cfg), fmt.Sprint("report", i), redlock.ErrNoQuorum, "one node")

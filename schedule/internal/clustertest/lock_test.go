@@ -150,7 +150,7 @@ func TestRedsyncAndRedlockExcludeEachOther(t *testing.T) {
 	s := threePrimaries.slot(t)
 	clients := s.twoClients()
 	for name, theirs := range map[string]*redsync.Redsync{
-		"own-pool":      redsync.New(goredis.NewPool(s.byClient(1).Clusters[0])),
+		"own-pool":      redsync.New(goredis.NewPool(s.byClient(1).Redis[0])),
 		"pool-addrs":    redsync.New(redsyncpool.Pools(connect(t, s.byAddr(1)))...),
 		"pool-clusters": redsync.New(redsyncpool.Pools(clients[1])...),
 	} {
