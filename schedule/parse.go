@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/once"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
@@ -42,6 +43,7 @@ type parsedJob struct {
 	// These fields are set only for a row of the Source.
 	row      *row
 	recovery *recovery.Row
+	origin   once.Origin
 }
 
 // jobOptions applies the options of a job.

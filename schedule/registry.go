@@ -109,7 +109,8 @@ func (r *registry) newJob(p parsedJob) *job {
 		Added: added, Row: p.recovery, AnnounceOnly: o.exactlyOnce})
 	if o.exactlyOnce {
 		j.once = r.checkpoints.NewJob(once.JobConfig{Host: onceHost{host}, Claimer: j.claimer,
-			Ticks: j.ticks, Spec: sp, Delay: j.delay, Since: j.since(), Added: added})
+			Ticks: j.ticks, Spec: sp, Delay: j.delay, Since: j.since(), Added: added,
+			Timeout: o.retry.timeout}, p.origin)
 		j.run = inTransaction(j.once, j.run)
 	}
 	return j

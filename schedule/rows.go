@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/once"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 	"github.com/quorumlock/quorumlock/schedule/internal/source"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
@@ -18,6 +20,9 @@ import (
 
 // maxRowWarnings is how many rows get warnings about a valid schedule that may be a mistake.
 const maxRowWarnings = 100
+
+// maxSinceLag is how long after its Since a new row may become visible, as its transaction commits.
+const maxSinceLag = 5 * time.Second
 
 // rowHost turns the rows of a Source into jobs of a Scheduler. It implements source.Host.
 type rowHost struct {
@@ -36,6 +41,7 @@ type rowHost struct {
 	isFirst  bool                      // this replica has stored firstUse
 	loaded   atomic.Pointer[time.Time] // when the last load ended; nil before the first
 	warnings int                       // rows whose warnings were logged
+	invalid  sync.Map                  // the names of the rows that Put has rejected
 }
 
 // follow follows the Source until Shutdown. gocron must have started.
@@ -95,8 +101,10 @@ func (h *rowHost) Keep(r Job) {
 func (h *rowHost) Put(r Job) error {
 	p, err := h.parser.parseRow(r)
 	if err != nil {
+		h.invalid.Store(r.Name, nil)
 		return err
 	}
+	defer h.invalid.Delete(r.Name)
 	if !p.options.exactlyOnce && p.spec.HasEnded(h.clock.Now().Add(-recovery.MaxRowAge)) {
 		h.Stop(r.Name)
 		return nil
@@ -118,6 +126,7 @@ func (h *rowHost) Put(r Job) error {
 		}
 		_ = h.registry.remove(old) // fails only after Shutdown
 	}
+	p.origin = h.originOf(p, since, old)
 	name := p.name // Ask must not keep p in memory
 	p.recovery = &recovery.Row{Since: since, FirstUse: h.firstUse,
 		Edited: old != nil && (when != p.row.when || options != p.row.options),
@@ -137,6 +146,19 @@ func (h *rowHost) Put(r Job) error {
 	return err
 }
 
+// originOf returns whether a row has its Since from an edit, or from being enabled. old is its
+// previous job, or nil.
+func (h *rowHost) originOf(p parsedJob, since time.Time, old *job) (origin once.Origin) {
+	if old == nil {
+		_, wasInvalid := h.invalid.Load(p.name)
+		absent := h.loaded.Load()
+		origin.Enabled = !wasInvalid && absent != nil && absent.Sub(since) < maxSinceLag
+	} else if !sameTimes(old.spec, p.spec) || since.Equal(old.since()) {
+		origin.Edited = old.once
+	}
+	return origin
+}
+
 // Stop removes the row's job, if it has one.
 func (h *rowHost) Stop(name string) {
 	j := h.jobs.findRow(name)
@@ -154,6 +176,7 @@ func (h *rowHost) Stop(name string) {
 
 // Deleted takes the job off the nodes' list.
 func (h *rowHost) Deleted(name string) {
+	h.invalid.Delete(name)
 	if checkJobName(name) == nil {
 		h.unlister.Add(name)
 	}

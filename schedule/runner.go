@@ -92,7 +92,7 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		j.active.Add(-1)
 		r.running.remove(j.name, entry)
 		r.unlock(j.name, g.Lock)
-		r.logEnd(event, stack)
+		r.logEnd(j, event, stack)
 		r.observer.ended(event)
 		g.Slot.Release()
 		g.AwaitResult() // the process may end as soon as Shutdown returns
@@ -165,11 +165,14 @@ func (r *runner) unlock(job string, lock *redlock.Lock) {
 
 // logEnd logs the end of a run. Successful runs are logged at level Debug, except for the first
 // tick, which shows that the replica works.
-func (r *runner) logEnd(e TickEvent, stack []byte) {
+func (r *runner) logEnd(j *job, e TickEvent, stack []byte) {
 	attrs := []any{"job", safetext.Text(e.Tick.Job), "at", e.Tick.At, "token", e.Tick.Token,
 		"took", e.Took}
 	switch {
 	case e.Err != nil:
+		if j.once != nil {
+			attrs = append(attrs, j.once.FailureAttrs(e.Tick.At, e.Tick.Attempt)...)
+		}
 		attrs = append(attrs, "error", safetext.ShortError(e.Err))
 		if stack != nil {
 			attrs = append(attrs, "stack", string(stack))

@@ -167,6 +167,10 @@ type JobInfo struct {
 	OwedTicks   int       // their number, counted up to 1000
 	OwedError   string    // the last error of the oldest, if it had one
 	OwedCause   string    // where that error arose: "run", "database", "source" or "nodes"
+
+	// CheckpointWarning says what is wrong with the job's checkpoint, and what to do. It is set while
+	// the checkpoint is in the future, and for an hour after it has moved back or without a run.
+	CheckpointWarning string
 }
 
 // Jobs returns the jobs of this replica, sorted by name. It does not contact the nodes, but
@@ -187,6 +191,7 @@ func (s *Scheduler) Jobs() []JobInfo {
 			owed := j.once.Owed()
 			info.Owed, info.OwedSince, info.OwedTicks = owed.Oldest, owed.Due, owed.Ticks
 			info.OwedError, info.OwedCause = owed.Error, owed.Cause
+			info.CheckpointWarning = j.once.Warning()
 		}
 		jobs = append(jobs, info)
 	}

@@ -10,10 +10,13 @@ import (
 // nothing if no such tick is owed, so calling it again is safe. Other replicas notice within a
 // minute.
 //
-// Skip blocks for two calls of the store, or until ctx ends. It fails if the database does, or
-// while a run has its transaction open; see [Cancel]. The error matches redlock.ErrInvalid if
-// through is in the future, if this replica has no such job, or if it has not started. It
-// matches redlock.ErrClosed after Shutdown.
+// A tick that [WithSpread] still delays is not owed, and stays.
+//
+// Skip keeps further runs from starting, and waits about 5 s for a run in progress, or until ctx
+// ends. It fails if that run takes longer (see [Cancel]), or if the database fails.
+//
+// The error matches redlock.ErrInvalid if through is in the future, if this replica has no such job,
+// or if it has not started. It matches redlock.ErrClosed after Shutdown.
 func (s *Scheduler) Skip(ctx context.Context, job string, through time.Time) error {
 	return actionError("skip", job, s.skip(ctx, job, through))
 }

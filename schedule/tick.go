@@ -21,8 +21,9 @@ type Tick struct {
 	Rerun   bool      // started by Rerun
 	Retry   int       // how many calls of this attempt have failed so far; see WithRetry
 
-	// Previous is set only for the function of a job with WithExactlyOnce: the job is done through
-	// that time. The periods from Previous to At never overlap, and only skipped ticks leave a gap.
+	// Previous is set only for the function of a job with WithExactlyOnce: the tick's period runs from
+	// Previous to At. Periods never overlap, and each gap was given up and is in the log. It means
+	// nothing for the first tick of a one-time job.
 	Previous time.Time
 
 	local spec.Local

@@ -21,6 +21,12 @@ type Run struct {
 	HasCheckpoint bool
 }
 
+// NotStarted begins the error of an attempt if no attempt of its tick has called the job's function.
+const NotStarted = "not started: "
+
+// MayHaveCalled reports whether this attempt or an earlier one may have called the job's function.
+func (r Run) MayHaveCalled() bool { return r.Owner != "" && !strings.HasPrefix(r.Err, NotStarted) }
+
 // Runs lists the claimed ticks of a job.
 type Runs struct {
 	All   []Run     // oldest first
@@ -77,6 +83,14 @@ func (r Runs) Find(at time.Time) Run {
 		return r.All[i]
 	}
 	return Run{}
+}
+
+// Since returns the time after which the nodes know all runs, or zero if there is no such time.
+func (r Runs) Since() time.Time { return r.since }
+
+// NeverCalled reports whether the nodes show that no replica has called the function for a tick.
+func (r Runs) NeverCalled(at time.Time) bool {
+	return !r.since.IsZero() && r.since.Before(at) && !r.Find(at).MayHaveCalled()
 }
 
 // NoneAfter reports whether no run is later than done, and the nodes would know of one at next.

@@ -3,6 +3,7 @@ package claim
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"time"
@@ -10,20 +11,27 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/vote"
+	"github.com/quorumlock/quorumlock/redlock"
 )
+
+// ErrOutdated says that ClaimOwed had to wait, perhaps for HoldClaims. The caller should load the
+// checkpoint again.
+var ErrOutdated = errors.New("schedule: the checkpoint may have moved during the claim")
 
 // ClaimOwed claims a tick that the job's checkpoint shows as not done, whatever the nodes have
 // recorded of it. seen is what they showed before the caller read the checkpoint. The error matches
-// ErrTickTaken if another run has started since, or if the job is paused.
+// ErrTickTaken if another run has started since, or if the job is paused. Only a late tick is
+// likely to be skipped meanwhile, so only its claim returns ErrOutdated.
 //
 // ClaimOwed blocks for a few times NodeTimeout, or until ctx ends. On failure it holds no lock.
 func (c *Claimer) ClaimOwed(
-	ctx context.Context, t Tick, attempt int, seen ledger.Runs,
+	ctx context.Context, t Tick, attempt int, seen ledger.Runs, late bool,
 ) (*Grant, error) {
 	state, ttl := script.StateTry, c.requestTTL()
 	if attempt > 1 {
 		state = strconv.Itoa(attempt)
 	}
+	waited := false
 	g, err := c.retry(ctx, t, ttl, func(deadline time.Time) result {
 		out := c.Access.Engine.Acquire(ctx, c.newRequest(t.ID(), t.RecordTTL(), ttl, deadline))
 		defer out.Free()
@@ -31,10 +39,13 @@ func (c *Claimer) ClaimOwed(
 			slices.ContainsFunc(out.Reads, func(r vote.Read) bool { return r.Owner != "" })
 		switch {
 		case out.Verdict != vote.Won:
+			waited = true
 			return result{err: c.RoundError(ErrTickUndecided, t, out, ""), wait: out.Early,
 				final: out.Err != nil}
 		case c.Controls.Pause(c.Job, out.Pause).InForce(), mayHaveRun && c.ranSince(ctx, t, seen):
 			return result{err: ErrTickTaken, final: true}
+		case waited && late:
+			return result{err: ErrOutdated, final: true}
 		}
 		// With a deadline, the commit replaces the result of an earlier run.
 		t.deadline = c.Now().Add(maxRequestWait).UnixMilli()
@@ -46,6 +57,12 @@ func (c *Claimer) ClaimOwed(
 	return g, err
 }
 
+// HoldClaims keeps all replicas from starting a run of the job, until the lock is released. It does
+// not wait for the lock, and does not affect a run in progress.
+func (c *Claimer) HoldClaims(ctx context.Context) (*redlock.Lock, error) {
+	return TryLock(ctx, *c.Access, c.lockName())
+}
+
 // ranSince reports whether t or a later tick may have a run that seen lacks.
 func (c *Claimer) ranSince(ctx context.Context, t Tick, seen ledger.Runs) bool {
 	read, _ := c.Access.Engine.Jobs().ReadJob(ctx, c.Job)
@@ -55,7 +72,7 @@ func (c *Claimer) ranSince(ctx context.Context, t Tick, seen ledger.Runs) bool {
 // RecordCommitted stores a success for a run whose transaction has committed, unless the nodes have
 // one. It reports whether it has sent a result, and does not block.
 func (r *Recorder) RecordCommitted(run ledger.Run) bool {
-	if !run.HasCheckpoint || run.Status == ledger.StatusDone {
+	if !run.HasCheckpoint || run.Status == ledger.StatusDone || !run.MayHaveCalled() {
 		return false
 	}
 	// With the same token, a failure that the run's replica sends late would replace this result.

@@ -27,6 +27,8 @@ type facts struct {
 	paused     bool
 	attempts   attempts
 	runs       []ledger.Run // oldest first; empty before the nodes are read
+	runsSince  time.Time    // see ledger.Runs.Since
+	backfilled time.Time    // see Job
 }
 
 // An action is what a replica does next for a job.
@@ -36,6 +38,7 @@ const (
 	rest        action = iota // no tick is due
 	setNext                   // store the oldest tick as Next, so that it is owed after a restart
 	adopt                     // move the checkpoint past ticks that ran without it
+	enable                    // move the checkpoint to the Since of a row that is enabled again
 	awaitClock                // the nodes' clocks are far ahead of this machine's
 	awaitResume               // the job is paused
 	awaitPlain                // see plainHeadStart
@@ -47,27 +50,31 @@ const (
 type decision struct {
 	action action
 	at     time.Time  // the oldest tick that is not done
-	to     Checkpoint // for setNext and adopt
+	to     Checkpoint // for setNext, adopt and enable
 }
 
 // decide returns what to do next. It is pure.
 func decide(f facts) decision {
 	p, c := f.plan, f.checkpoint
 	d := decision{action: run, at: p.oldest(c)}
-	due, ran := p.due(d.at), f.ranPlain(d.at)
+	due, ran, since := p.due(d.at), f.ranPlain(d.at), wholeMs(p.since)
 	switch {
 	case d.at.Before(c.Next), !c.Next.After(c.Done) && !d.at.Equal(c.Next):
 		// Next only falls until a tick commits, so replicas with two schedules do not fight over it.
 		// The second case repairs a checkpoint that an operator has edited.
 		d.action, d.to = setNext, Checkpoint{c.Done, d.at}
+	case p.enabled && c.Done.Before(since.Add(-ms)) && !since.After(earlier(d.at, f.now)):
+		// If no tick was due while the row was absent, other replicas would take this for an edit.
+		d.action, d.to = enable, p.startingAt(Checkpoint{Next: d.at}, since)
 	case due.After(f.now):
 		d.action = rest
-	case due.Sub(f.localNow) > maxClockLead:
+	case isAhead(due, f.localNow):
 		d.action = awaitClock
 	case f.paused:
 		d.action = awaitResume
 	case !ran.IsZero():
 		d.action, d.to = adopt, p.past(ran)
+		d.to.Next = later(d.to.Next, d.at)
 	case p.delay > 0 && f.now.Sub(due) < plainHeadStart && len(f.runs) > 0 &&
 		!f.runs[len(f.runs)-1].HasCheckpoint:
 		d.action = awaitPlain
@@ -77,27 +84,45 @@ func decide(f facts) decision {
 	return d
 }
 
+// isAhead reports whether t is too far after now for the usual error of a clock.
+func isAhead(t, now time.Time) bool { return t.Sub(now) > maxClockLead }
+
+// lacksCommit reports whether the nodes show a commit that the checkpoint lacks.
+func (f facts) lacksCommit() bool {
+	return slices.ContainsFunc(f.runs, func(r ledger.Run) bool {
+		return r.HasCheckpoint && r.Status == ledger.StatusDone && r.At.After(f.checkpoint.Done)
+	})
+}
+
 // started lists the statuses of a tick whose function may have been called.
 var started = []ledger.Status{
 	ledger.StatusDone, ledger.StatusFailed, ledger.StatusLost, ledger.StatusTaken,
 }
 
-// ranPlain returns how far replicas without checkpoints have run the ticks from the given one on,
-// or the zero time. It stops before a tick that they are known not to have run. Ticks without a
-// record may have been pruned, so they count as run if a later one has run.
+// ranPlain returns how far replicas without checkpoints have run the job, or the zero time. from is
+// the oldest owed tick. It stops before a tick that they are known not to have run. Ticks that the
+// history has forgotten count as run if a later one has run. A backfill repeats all such ticks.
 func (f facts) ranPlain(from time.Time) (through time.Time) {
+	if f.lacksCommit() || !from.After(f.backfilled) {
+		return through
+	}
+	p := f.plan
 	for _, r := range f.runs {
-		at := r.At
-		if base := at.Add(-f.plan.delay); !r.HasCheckpoint && f.plan.isTick(base) {
-			at = base // those replicas add the spread to the scheduled time
-		}
-		switch {
-		case at.Before(from), r.Manual:
+		switch at := p.scheduledTime(r); {
+		case r.Manual, !at.After(f.checkpoint.Done), at.Before(from) && !p.isTick(at):
 		case r.HasCheckpoint, r.Status == ledger.StatusSkipped:
 			if at.Equal(from) || !through.IsZero() {
 				return through
 			}
 		case slices.Contains(started, r.Status):
+			if !f.runsSince.Before(from) {
+				through = later(through, p.floor(earlier(f.runsSince, at)))
+			}
+			// With another spread, the run of a tick can have any time before the following tick.
+			next := later(from, p.after(later(through, f.checkpoint.Done)))
+			if !f.runsSince.IsZero() && !at.Before(p.after(next)) {
+				return through
+			}
 			through = at
 		}
 	}
@@ -110,6 +135,7 @@ type attempts struct {
 	count   int
 	token   uint64 // of the last one
 	retryAt time.Time
+	probes  int // how often this replica has found that it cannot commit the tick
 }
 
 // after adds an attempt that has ended. It ignores an attempt that it has already counted.

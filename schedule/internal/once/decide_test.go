@@ -11,7 +11,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
-const ms, day = time.Millisecond, 24 * 60
+const day = 24 * 60
 
 // minute returns a time in minutes after the start of the year 2000.
 func minute(n int) time.Time { return time.Date(2000, 1, 1, 0, n, 0, 0, time.UTC) }
@@ -114,6 +114,21 @@ func TestFirstTickOfANewJob(t *testing.T) {
 		c.plan.added = minute(5)
 		if got := c.plan.oldest(c.plan.initial()); !got.Equal(c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestIdleJobsWakeInFullGroups(t *testing.T) {
+	t.Parallel()
+	var groups idleGroups
+	waking := map[time.Time]int{}
+	for range 3 * maxBatch {
+		groups.leave(groups.join())
+		waking[groups.nextLoad(groups.join(), minute(5))]++
+	}
+	for at, jobs := range waking {
+		if jobs != maxBatch {
+			t.Errorf("got %d jobs at %v, want %d", jobs, at, maxBatch)
 		}
 	}
 }

@@ -12,5 +12,9 @@
 //
 // A job is "in step" on a replica from when it owed nothing until something unusual happens. The
 // replica then relies on its copy of the checkpoint, and moves the copy when the nodes show that
-// another replica has committed the tick. So a healthy tick costs only its transaction.
+// another replica has committed the tick. So a healthy tick costs only its transaction. So does a
+// tick of a backlog that directly follows the replica's own commit.
+//
+// A period starts where the last one ended (plan.previous). Only Job.move and Job.commit can leave a
+// gap in a stored checkpoint, and both log the gap before they commit.
 package once

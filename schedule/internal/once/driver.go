@@ -3,6 +3,7 @@ package once
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"sync/atomic"
@@ -17,8 +18,10 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/slots"
 )
 
-// idlePoll is the time between two loads of a job that owes nothing. They find an operator's edits.
-const idlePoll = 10 * time.Minute
+// maxHistoryReads is how many new jobs read their histories at a time.
+const maxHistoryReads = 64
+
+var errClock = errors.New("the nodes' clocks are over a minute ahead of this replica's")
 
 // Config configures a Driver.
 type Config struct {
@@ -37,7 +40,9 @@ type Driver struct {
 	config Config
 	loads  *loader
 	peeks  batcher[quorum.TickID, roster.Sighting]
-	phase  time.Duration // of the idle loads, so that replicas do not load together
+	idle   idleGroups
+
+	historyReads chan struct{} // a semaphore
 
 	// A tick takes a place in these pools before its slot.
 	failing      *slots.Pool // if several attempts have failed
@@ -48,12 +53,15 @@ type Driver struct {
 
 	started  atomic.Pointer[clock.Reading] // nil before Start
 	firstUse atomic.Pointer[time.Time]     // of the Store; nil until it is loaded
+
+	refused       atomic.Bool // the last transaction of any job could not begin
+	warnedOfClock atomic.Bool
 }
 
 // NewDriver returns a Driver. It starts no goroutine.
 func NewDriver(config Config) *Driver {
 	d := &Driver{config: config, loads: newLoader(config.Runs, config.Store, config.Logger),
-		phase: rand.N(idlePoll)}
+		idle: idleGroups{phase: rand.N(idlePoll)}, historyReads: make(chan struct{}, maxHistoryReads)}
 	d.peeks.ctx, d.peeks.call = config.Claims, func(ticks []quorum.TickID) ([]roster.Sighting, error) {
 		return roster.Peek(config.Claims, config.Access.Engine, ticks), nil
 	}
@@ -81,19 +89,36 @@ func (d *Driver) loadFirstUse(ctx context.Context) error {
 		return nil
 	}
 	started := wholeMs(d.startTime())
+	if err := d.checkClock(started); err != nil {
+		return err
+	}
 	c, err := d.loads.ask(ctx, loadRequest{"", Checkpoint{started, started}})
-	if err == nil {
+	switch {
+	case err != nil:
+	case !isAhead(c.Done, d.config.Clock.Now()):
 		d.firstUse.Store(&c.Done)
+	case d.firstUse.Swap(&started) == nil:
+		d.config.Logger.Warn("schedule: the first use of the store is in the future, so new rows reach"+
+			" back only to this replica's start; lower the checkpoint with the empty name", "done", c.Done)
 	}
 	return err
 }
+
+// checkClock returns an error while a time by the nodes' clocks is too far ahead to be stored.
+func (d *Driver) checkClock(t time.Time) error {
+	if !isAhead(t, d.localNow()) {
+		return nil
+	}
+	if !d.warnedOfClock.Swap(true) {
+		d.config.Logger.Warn("schedule: jobs with WithExactlyOnce wait; correct the wrong clock",
+			"error", errClock)
+	}
+	return errClock
+}
+
+func (d *Driver) localNow() time.Time { return d.config.Access.Clock.Now().Time() }
 
 func (d *Driver) startTime() time.Time { return d.config.Clock.At(*d.started.Load()) }
 
 // firstUseTime returns the first use of the Store. Until that is loaded, it assumes this replica's.
 func (d *Driver) firstUseTime() time.Time { return *cmp.Or(d.firstUse.Load(), new(d.startTime())) }
-
-// nextIdleLoad returns a time that all jobs of the replica share.
-func (d *Driver) nextIdleLoad(now time.Time) time.Time {
-	return now.Add(-d.phase).Truncate(idlePoll).Add(idlePoll + d.phase)
-}

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -54,6 +56,7 @@ type service struct {
 	mu             sync.Mutex // guards the fields below
 	added, rows    map[string]schedule.Job
 	calls, commits map[string][]schedule.Tick
+	log            strings.Builder
 }
 
 func inBubble(t *testing.T, test func(*service)) {
@@ -78,7 +81,7 @@ func (s *service) must(err error) {
 
 func (s *service) client() *redlock.Client {
 	c, err := s.nodes.Client(redlock.Config{Identity: fmt.Sprint("web-", len(s.replicas)),
-		Logger: slog.New(slog.DiscardHandler)})
+		Logger: slog.New(slog.NewTextHandler(s, nil))})
 	s.must(err)
 	return c
 }
@@ -162,6 +165,76 @@ func (s *service) wantCommits(job string, want ...float64) {
 	if !slices.Equal(got, want) {
 		s.Fatalf("%s: got commits at the minutes %v, want %v", job, got, want)
 	}
+}
+
+// wantPeriods checks the periods that have committed, in minutes: "0-1 1-2". A run without the
+// option has only its time.
+func (s *service) wantPeriods(job, want string) {
+	s.Helper()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var got []string
+	for _, tick := range s.commits[job] {
+		period := fmt.Sprint(tick.At.Sub(minute(0)).Minutes())
+		if !tick.Previous.IsZero() {
+			period = fmt.Sprint(tick.Previous.Sub(minute(0)).Minutes(), "-", period)
+		}
+		got = append(got, period)
+	}
+	if strings.Join(got, " ") != want {
+		s.Errorf("%s: got the periods %v, want [%s]; the log:\n%s", job, got, want, &s.log)
+	}
+}
+
+// Write receives the log of all replicas.
+func (s *service) Write(line []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.log.Write(line)
+}
+
+// wantLog checks how many lines of the log match a regular expression.
+func (s *service) wantLog(want int, pattern string) {
+	s.Helper()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if got := len(regexp.MustCompile(pattern).FindAllString(s.log.String(), -1)); got != want {
+		s.Errorf("got %d lines with %q, want %d:\n%s", got, pattern, want, &s.log)
+	}
+}
+
+// deploy replaces all replicas with a new one.
+func (s *service) deploy() *schedule.Scheduler {
+	s.stop()
+	return s.start(1)
+}
+
+// definePlain adds a job without WithExactlyOnce.
+func (s *service) definePlain(
+	name string, when gocron.JobDefinition, opts ...schedule.JobOption,
+) {
+	s.define(s.added, name, when, nil)
+	j := s.added[name]
+	j.Options = opts
+	s.added[name] = j
+}
+
+// putRow stores the row "bill" with a new Since, or deletes it if when is nil.
+func (s *service) putRow(when gocron.JobDefinition) {
+	if when != nil {
+		s.define(s.rows, "bill", when, nil)
+	} else {
+		s.mu.Lock()
+		delete(s.rows, "bill")
+		s.mu.Unlock()
+	}
+	s.must(schedule.Refresh(s.Context(), s.operator))
+}
+
+// backfill sets the checkpoint of "bill" as the guide does.
+func (s *service) backfill(after float64) {
+	s.store.Load().Set("bill",
+		schedule.Checkpoint{Done: minute(after), Next: minute(after).Add(time.Millisecond)})
 }
 
 // query counts a call of the database, and holds a connection during it.

@@ -117,15 +117,24 @@ func TestTickCostsOneTransactionAndAtMostOneQuery(t *testing.T) {
 
 func TestJobWithoutTheOptionNeverUsesTheStore(t *testing.T) {
 	inBubble(t, func(s *service) {
-		s.define(s.added, "plain", every(5), nil)
-		j := s.added["plain"]
-		j.Options = nil
-		s.added["plain"] = j
+		s.definePlain("plain", every(5))
 		s.start(1)
 		until(11)
 		s.wantCommits("plain", 5, 10)
 		if got := s.loads.Load() + s.transactions.Load(); got != 1 {
 			s.Errorf("got %d calls of the store, want only the one that records its first use", got)
+		}
+	})
+}
+
+func TestBacklogDoesNotLoadItsCheckpointForEachTick(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.define(s.added, "bill", every(1), nil)
+		s.backfill(-50)
+		s.start(1)
+		until(0.5)
+		if got, loads := s.transactions.Load(), s.loads.Load(); got != 50 || loads > 5 {
+			s.Errorf("got %d transactions and %d loads, want 50 and at most 5", got, loads)
 		}
 	})
 }

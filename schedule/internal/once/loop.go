@@ -6,7 +6,6 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/roster"
@@ -30,23 +29,34 @@ type loop struct {
 	reloadAt time.Time // when to load a job that owes nothing
 	settled  time.Time // the history agrees that this tick has committed
 
+	ownToken  uint64 // of the run that the last step has committed, or 0
+	announced bool   // the present backlog has had its warning
+
 	attempts attempts  // of the last tick that was found owed
 	foundAt  time.Time // when that was
 }
 
 // step acts on the oldest tick, and returns the time of the next step.
 func (l *loop) step(ctx context.Context) time.Time {
-	f := l.facts(script.Pause{}, nil)
+	if !l.justRead {
+		l.ownToken = 0
+	}
+	f := l.facts(script.Pause{}, ledger.Runs{})
 	d := decide(f)
 	if !l.inStep && !l.justRead || d.action == rest && !f.now.Before(l.reloadAt) {
 		if l.inStep = false; !l.reload(ctx) {
+			if _, loaded := l.checkpoint(); loaded && d.action == rest {
+				return earlier(f.plan.due(d.at), f.now.Add(maxPoll)) // the idle groups stay apart
+			}
 			return f.now.Add(2 * minPoll).Round(minPoll)
 		}
-		f = l.facts(script.Pause{}, nil)
+		f = l.facts(script.Pause{}, ledger.Runs{})
 		d = decide(f)
 	}
 	l.justRead = false
-	isNew := d.action != rest && d.action != setNext && !d.at.Equal(l.attempts.at)
+	l.explainMove(ctx)
+	isNew := d.action != rest && d.action != setNext && d.action != enable &&
+		!d.at.Equal(l.attempts.at)
 	if isNew {
 		l.attempts, l.foundAt = attempts{at: d.at}, f.now
 	}
@@ -70,10 +80,13 @@ func (l *loop) step(ctx context.Context) time.Time {
 }
 
 // facts gathers the facts. pause and runs are what the caller has read from the nodes.
-func (l *loop) facts(pause script.Pause, runs []ledger.Run) facts {
+func (l *loop) facts(pause script.Pause, runs ledger.Runs) facts {
 	c, _ := l.checkpoint()
-	return facts{plan: l.plan(), checkpoint: c, attempts: l.attempts, runs: runs,
-		now: l.now(), localNow: l.driver.config.Access.Clock.Now().Time(),
+	l.mu.Lock()
+	backfilled := l.backfilled
+	l.mu.Unlock()
+	return facts{plan: l.plan(), checkpoint: c, attempts: l.attempts, backfilled: backfilled,
+		runs: runs.All, runsSince: runs.Since(), now: l.now(), localNow: l.driver.localNow(),
 		paused: l.config.Claimer.Controls.Pause(l.name, pause).InForce()}
 }
 
@@ -81,11 +94,12 @@ func (l *loop) facts(pause script.Pause, runs []ledger.Run) facts {
 func (l *loop) act(ctx context.Context, f facts, d decision) time.Time {
 	switch l.inStep = d.action == rest; d.action {
 	case rest:
+		l.announced = false
 		return l.rest(ctx, f, d.at)
-	case setNext, adopt:
+	case setNext, adopt, enable:
 		return l.moveTo(ctx, f.checkpoint, d)
 	case awaitClock:
-		l.noteProblem(d.at, causeNodes, "the nodes' clocks are over a minute ahead of this replica's")
+		l.noteProblem(d.at, causeNodes, errClock.Error())
 	case backOff:
 		return earlier(l.attempts.retryAt, l.nextPoll())
 	}
@@ -99,13 +113,19 @@ func (l *loop) moveTo(ctx context.Context, from Checkpoint, d decision) time.Tim
 		return atOnce
 	}
 	defer place.Release()
-	if err := l.move(ctx, from, d.to); err != nil {
+	reason := "Since"
+	if d.action == adopt {
+		reason = "runs without WithExactlyOnce"
+	}
+	if err := l.move(ctx, from, d.to, reason); err != nil {
 		l.noteProblem(d.at, causeDatabase, err.Error())
 		return l.now().Add(minPoll).Round(minPoll)
 	}
 	if d.action == adopt {
 		l.warn("schedule: checkpoint moved past ticks that ran without WithExactlyOnce;"+
-			" finish the deploy", "first", d.at, "through", d.to.Done)
+			" finish the deploy", "from", l.plan().ended(from), "through", l.plan().ended(d.to))
+	} else if p := l.plan(); d.action == enable && p.dropsTicks(from) {
+		l.logDrop(p, from, p.ended(d.to))
 	}
 	l.justRead = true
 	return atOnce
@@ -114,7 +134,8 @@ func (l *loop) moveTo(ctx context.Context, from Checkpoint, d decision) time.Tim
 // rest is the step of a job whose next tick is not due.
 func (l *loop) rest(ctx context.Context, f facts, next time.Time) time.Time {
 	done, wake := f.checkpoint.Done, earlier(f.plan.due(next), l.reloadAt)
-	if !done.Equal(l.settled) && f.plan.isTick(done) && !l.settle(ctx, done) {
+	if !done.Equal(l.settled) && f.plan.isTick(done) && !f.checkpoint.isBackfill() &&
+		!l.settle(ctx, done) {
 		return earlier(wake, l.nextPoll())
 	}
 	if !next.Before(gocronx.Never) && f.now.Sub(later(done, l.foundAt)) > retireDelay {
@@ -154,7 +175,10 @@ func (l *loop) settle(ctx context.Context, at time.Time) bool {
 // reload loads the checkpoint, and reports whether that has worked.
 func (l *loop) reload(ctx context.Context) bool {
 	_, err := l.load(ctx)
-	l.reloadAt = l.driver.nextIdleLoad(l.now())
+	if err == errClock || err == errNoQuorum {
+		l.noteProblem(l.plan().initial().Next, causeNodes, err.Error())
+	}
+	l.reloadAt = l.driver.idle.nextLoad(l.group, l.now())
 	return err == nil
 }
 
@@ -163,11 +187,6 @@ func (l *loop) follow(at time.Time) time.Time {
 	l.remember(l.plan().through(at))
 	l.settled = at
 	return atOnce
-}
-
-func (l *loop) peek(ctx context.Context, at time.Time) roster.Sighting {
-	seen, _ := l.driver.peeks.ask(ctx, quorum.TickID{Job: l.name, At: at.UnixMilli()})
-	return seen // it fails only when the loop ends
 }
 
 func hasCommitted(seen roster.Sighting) bool {

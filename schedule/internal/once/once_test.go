@@ -67,6 +67,7 @@ func TestFailingTickBlocksUntilSkip(t *testing.T) {
 		if calls := s.callsOf("bill"); len(calls) != 7 || calls[6].Attempt != 6 {
 			s.Errorf("got %+v, want attempts after 0, 5, 15, 35, 75 and 155 s", calls[1:])
 		}
+		s.wantLog(1, `run failed.* attempt=6 retry_at=\S+00:07:15\S+ owed=3`)
 		j := r.Jobs()[0]
 		if !j.Owed.Equal(minute(2)) || j.OwedTicks != 4 || j.OwedError != "broken" {
 			s.Errorf("got %+v, want 4 owed ticks since minute 2, and the error", j)
@@ -165,8 +166,6 @@ func TestEditedCheckpointIsObeyed(t *testing.T) {
 func TestDeletedCheckpointRepeatsNothing(t *testing.T) {
 	inBubble(t, func(s *service) {
 		s.define(s.added, "bill", every(1), nil)
-		var log strings.Builder
-		s.options = []schedule.Option{schedule.WithLogger(slog.New(slog.NewTextHandler(&log, nil)))}
 		s.start(1)
 		until(2.5)
 		s.store.Store(checkpointtest.New())
@@ -174,9 +173,7 @@ func TestDeletedCheckpointRepeatsNothing(t *testing.T) {
 		if calls := s.callsOf("bill"); len(calls) < 3 || !calls[2].At.After(minute(2)) {
 			s.Errorf("got %+v, want only later ticks", calls)
 		}
-		if s.stop(); !strings.Contains(log.String(), "checkpoint was deleted") {
-			s.Errorf("got no warning in %s", &log)
-		}
+		s.wantLog(1, `checkpoint was deleted.* from=\S+00:02:00.000Z through=\S+00:03:00.000Z`)
 	})
 }
 

@@ -24,6 +24,8 @@ type Owed struct {
 	Oldest, Due  time.Time
 	Ticks        int
 	Error, Cause string
+	Attempts     int       // how many attempts of the oldest have failed
+	RetryAt      time.Time // when the next one may start; zero if none has failed
 }
 
 // A problem is the last reason why a tick has not committed.
@@ -36,6 +38,13 @@ type problem struct {
 type count struct {
 	first, next time.Time
 	ticks       int
+}
+
+// extend adds the ticks that are due at now, up to a limit.
+func (n *count) extend(p plan, now time.Time, limit int) {
+	for ; n.ticks < limit && !p.due(n.next).After(now); n.ticks++ {
+		n.next = p.after(n.next)
+	}
 }
 
 func (j *Job) noteProblem(at time.Time, cause, text string) {
@@ -61,14 +70,26 @@ func (j *Job) Owed() Owed {
 	if !n.first.Equal(oldest) {
 		*n = count{first: oldest, next: oldest}
 	}
-	for ; n.ticks < MaxOwed && !p.due(n.next).After(now); n.ticks++ {
-		n.next = p.after(n.next)
-	}
+	n.extend(p, now, MaxOwed)
 	owed := Owed{Oldest: oldest, Due: p.due(oldest), Ticks: n.ticks}
+	if j.tried.at.Equal(oldest) {
+		owed.Attempts, owed.RetryAt = j.tried.count, j.tried.retryAt
+	}
 	if err := j.driver.loads.failure.Load(); err != nil {
 		owed.Cause, owed.Error = causeDatabase, "cannot load the checkpoint: "+(*err).Error()
 	} else if j.problem.at.Equal(oldest) {
 		owed.Cause, owed.Error = j.problem.cause, j.problem.text
 	}
 	return owed
+}
+
+// FailureAttrs returns the attributes for the log line of an attempt that has just failed. It
+// returns none if the tick is not the oldest owed one, because no retry follows then.
+func (j *Job) FailureAttrs(at time.Time, attempt int) []any {
+	owed := j.Owed()
+	if !owed.Oldest.Equal(at) {
+		return nil
+	}
+	retryAt := j.now().Add(attempts{count: max(attempt, owed.Attempts, 1)}.backoff())
+	return []any{"attempt", attempt, "retry_at", wholeMs(retryAt), "owed", owed.Ticks}
 }

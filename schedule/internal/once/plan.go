@@ -11,12 +11,22 @@ import (
 // therefore be deleted after a week.
 const maxReach = 6 * 24 * time.Hour
 
+// ms is the precision of a checkpoint.
+const ms = time.Millisecond
+
 // A Checkpoint is a schedule.Checkpoint.
 type Checkpoint struct{ Done, Next time.Time }
 
 func (c Checkpoint) equal(other Checkpoint) bool {
 	return c.Done.Equal(other.Done) && c.Next.Equal(other.Next)
 }
+
+// isBackfill reports whether an operator has set c. Its Done then proves no commit.
+func (c Checkpoint) isBackfill() bool { return c.Next.Sub(c.Done) <= ms }
+
+// owesBefore reports whether the next tick precedes t. Next is a millisecond early after
+// plan.replacement.
+func (c Checkpoint) owesBefore(t time.Time) bool { return c.Next.Add(ms).Before(t) }
 
 // A plan computes the ticks of a job on this replica. It is pure.
 type plan struct {
@@ -25,19 +35,41 @@ type plan struct {
 	since    time.Time     // of the row, or zero
 	added    time.Time     // since when this replica has been running with this schedule
 	firstUse time.Time     // of the store
+	former   *plan         // of the row before an edit that this replica has seen, or nil
+	enabled  bool          // this replica has seen that the row was absent before since
 }
 
-// after returns the first tick after the millisecond of t, or gocronx.Never.
+// earliest returns the first scheduled time that the row's Since allows.
+func (p plan) earliest() time.Time { return wholeMs(p.since.Add(-p.delay)) }
+
+// after returns the first tick after the millisecond of t, or gocronx.Never. A time before the
+// row's Since is a tick only if the former plan has it too.
 func (p plan) after(t time.Time) time.Time {
-	earliest := later(p.since.Add(-p.delay), p.spec.Bounds.StartAt)
-	next := p.spec.NextTimes(later(wholeMs(t).Add(time.Millisecond), earliest).Add(-1), 1)
+	from, earliest := wholeMs(t).Add(ms), p.since.Add(-p.delay)
+	// The schedules take turns to move ahead. They may have no common time, so the search is bounded.
+	for at, n := from, 0; p.former != nil && n < MaxOwed; n++ {
+		own := p.ceiling(at)
+		if !own.Before(earliest) {
+			break
+		}
+		if at = p.former.after(own.Add(-ms)); at.Equal(own) {
+			return own
+		}
+		at = earlier(at, earliest)
+	}
+	return p.ceiling(later(from, earliest))
+}
+
+// ceiling returns the first scheduled time from t on, or gocronx.Never. It ignores Since.
+func (p plan) ceiling(t time.Time) time.Time {
+	next := p.spec.NextTimes(later(t, p.spec.Bounds.StartAt).Add(-1), 1)
 	if len(next) == 0 || !next[0].Before(gocronx.Never) || !p.spec.Includes(next[0]) {
 		return gocronx.Never
 	}
 	return wholeMs(next[0])
 }
 
-func (p plan) isTick(t time.Time) bool { return p.after(t.Add(-time.Millisecond)).Equal(t) }
+func (p plan) isTick(t time.Time) bool { return p.after(t.Add(-ms)).Equal(t) }
 
 // due returns when a tick may start.
 func (p plan) due(at time.Time) time.Time { return at.Add(p.delay) }
@@ -48,23 +80,10 @@ func (p plan) nextDue(now time.Time) time.Time { return p.due(p.after(now.Add(-p
 // through returns the checkpoint of a job that is done through t.
 func (p plan) through(t time.Time) Checkpoint { return Checkpoint{wholeMs(t), p.after(t)} }
 
-// past returns the checkpoint of a job that has skipped its ticks through t. Its Done is no tick,
-// so that Done equals a tick only if that tick has committed.
-func (p plan) past(t time.Time) Checkpoint {
-	c := p.through(t)
-	if done := c.Done.Add(time.Millisecond); done.Before(c.Next) {
-		c.Done = done
-	}
-	return c
-}
-
-// initial returns the checkpoint of a new job.
-func (p plan) initial() Checkpoint { return p.through(p.start(time.Time{})) }
-
 // start returns the time after which the ticks of a new job or of new times count. A Since that
 // precedes done says nothing about when the times have changed.
 func (p plan) start(done time.Time) time.Time {
-	since := wholeMs(p.since).Add(-time.Millisecond)
+	since := wholeMs(p.since).Add(-ms)
 	if !p.spec.IsOneTime() && !since.After(done) {
 		return p.added.Add(-p.delay)
 	}
@@ -73,7 +92,8 @@ func (p plan) start(done time.Time) time.Time {
 
 // oldest returns the oldest tick that is not done. It precedes c.Next only if the times are new.
 func (p plan) oldest(c Checkpoint) time.Time {
-	return p.after(later(c.Done, earlier(p.start(c.Done), c.Next.Add(-time.Millisecond))))
+	done := later(c.Done, p.enabledAt(c).Add(-ms))
+	return p.after(later(done, earlier(p.start(c.Done), c.Next.Add(-ms))))
 }
 
 // allows reports whether a run may move the checkpoint. A manual run is an extra tick.
@@ -82,7 +102,7 @@ func (p plan) allows(c Checkpoint, at time.Time, manual bool) bool {
 	return at.Equal(oldest) || manual && at.After(c.Done) && at.Before(oldest)
 }
 
-func wholeMs(t time.Time) time.Time { return t.Truncate(time.Millisecond).UTC() }
+func wholeMs(t time.Time) time.Time { return t.Truncate(ms).UTC() }
 
 func later(a, b time.Time) time.Time {
 	if b.After(a) {

@@ -24,7 +24,7 @@ func (l *loop) try(ctx context.Context, t claim.Tick) time.Time {
 	read, _ := l.driver.config.Access.Engine.Jobs().ReadJob(ctx, l.name)
 	if !read.Answered() {
 		l.inStep = false
-		l.noteProblem(t.At, causeNodes, "too few nodes answer")
+		l.noteProblem(t.At, causeNodes, errNoQuorum.Error())
 		return l.nextPoll()
 	}
 	runs := read.Runs()
@@ -38,12 +38,17 @@ func (l *loop) try(ctx context.Context, t claim.Tick) time.Time {
 	}
 	c, _ := l.checkpoint()
 	l.inStep = l.inStep && runs.NoneAfter(c.Done, t.At) && l.driver.loads.failure.Load() == nil
-	if !l.inStep && !l.reload(ctx) {
+	if runs.NewestToken(time.Time{}) > l.ownToken {
+		l.ownToken = 0 // another replica has had a turn
+	}
+	if !l.inStep && l.ownToken == 0 && !l.reload(ctx) {
 		return l.nextPoll()
 	}
 	l.countAttempt(last)
-	f := l.facts(read.Pause().Pause(), runs.All)
-	l.config.Ticks.Recorder.RecordCommitted(runs.Find(f.checkpoint.Done))
+	f := l.facts(read.Pause().Pause(), runs)
+	if !f.checkpoint.isBackfill() {
+		l.config.Ticks.Recorder.RecordCommitted(runs.Find(f.checkpoint.Done))
+	}
 	switch d := decide(f); {
 	case !d.at.Equal(t.At), d.action == run && len(l.pools()) > len(held):
 		l.justRead = true
@@ -51,7 +56,11 @@ func (l *loop) try(ctx context.Context, t claim.Tick) time.Time {
 	case d.action != run:
 		held.release()
 		return l.act(ctx, f, d)
+	case !l.canCommit(ctx, f, t.At):
+		l.inStep = false
+		return l.nextPoll()
 	}
+	l.announceBacklog(f, t.At)
 	return l.run(ctx, t, runs, held[len(held)-1])
 }
 
@@ -60,9 +69,19 @@ func (l *loop) countAttempt(last ledger.Run) {
 	if last.Began.IsZero() || last.Status == ledger.StatusDone || last.Token == l.attempts.token {
 		return
 	}
+	if last.Status != ledger.StatusFailed && last.Attempt > 1 {
+		last.Took = l.config.Timeout // it may have run until now, and have killed its replica
+	}
 	ended := earlier(last.Began.Add(last.Took), l.now())
-	l.attempts = l.attempts.after(last.Attempt, last.Token, ended)
+	l.addAttempt(last.Attempt, last.Token, ended)
 	l.noteProblem(last.At, causeRun, cmp.Or(last.Err, "the run on "+last.Replica+" was interrupted"))
+}
+
+func (l *loop) addAttempt(number int, token uint64, ended time.Time) {
+	l.attempts = l.attempts.after(number, token, ended)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.tried = l.attempts
 }
 
 // run claims a tick, and blocks until its run has ended or ctx ends.
@@ -70,9 +89,13 @@ func (l *loop) run(
 	ctx context.Context, t claim.Tick, runs ledger.Runs, slot *slots.Slot,
 ) time.Time {
 	attempt, token, cause := l.attempts.count+1, uint64(0), causeSource
+	l.ownToken = 0
+	if l.neverCalled.Store(0); runs.NeverCalled(t.At) {
+		l.neverCalled.Store(t.At.UnixMilli())
+	}
 	done, err := l.config.Host.Start(ctx, func(ctx context.Context) (*claim.Grant, error) {
 		cause = causeNodes
-		g, err := l.config.Claimer.ClaimOwed(ctx, t, attempt, runs)
+		g, err := l.config.Claimer.ClaimOwed(ctx, t, attempt, runs, !l.inStep)
 		if l.driver.config.Clock.Correct(); err == nil {
 			slot.Share() // the run may outlast the loop
 			g.Slot, token = slot, g.Fencing
@@ -80,6 +103,9 @@ func (l *loop) run(
 		}
 		return g, err
 	})
+	if errors.Is(err, claim.ErrOutdated) {
+		return atOnce
+	}
 	if err != nil {
 		if !errors.Is(err, claim.ErrTickTaken) {
 			l.inStep = false
@@ -98,10 +124,11 @@ func (l *loop) run(
 		return atOnce
 	}
 	if l.justRead = true; err == nil {
-		l.settled = t.At
+		l.settled, l.ownToken = t.At, token
 		return atOnce
 	}
-	l.inStep, l.attempts = false, l.attempts.after(attempt, token, l.now())
+	l.inStep = false
+	l.addAttempt(attempt, token, l.now())
 	l.noteProblem(t.At, causeRun, err.Error())
 	return atOnce
 }
@@ -122,11 +149,11 @@ func (p places) release() {
 // Retries get only half of the slots, and one of those is left for a tick's first retry. So jobs
 // that keep failing, however slowly, leave slots and connections to the others.
 func (l *loop) pools() (pools []*slots.Pool) {
-	d := l.driver
-	if l.attempts.count > 1 {
+	d, failures := l.driver, l.attempts.count+l.attempts.probes
+	if failures > 1 {
 		pools = append(pools, d.failing)
 	}
-	if l.attempts.count > 0 {
+	if failures > 0 {
 		pools = append(pools, d.retries)
 	}
 	if d.transactions != nil {

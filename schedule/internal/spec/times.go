@@ -208,6 +208,26 @@ func (s Spec) LastTime(after, until time.Time) (last time.Time) {
 	}
 }
 
+// WithoutStart returns a schedule that also has the recurring times before Bounds.StartAt. New must
+// have made the Spec, without an offset.
+func (s Spec) WithoutStart() Spec {
+	if s.Bounds.StartAt.IsZero() {
+		return s
+	}
+	s.Bounds.StartAt = time.Time{}
+	switch c := s.calendar.(type) {
+	case grid:
+		s.setCalendar(grid{interval: c.interval})
+	case cronCalendar:
+		c.from = time.Time{}
+		s.setCalendar(c)
+	case dayCalendar:
+		c.from = time.Time{}
+		s.setCalendar(c)
+	}
+	return s
+}
+
 // HasOneTick reports whether the schedule is that of a one-time job with a single time.
 func (s Spec) HasOneTick() bool {
 	once, _ := s.Schedule.(gocron.OneTimeJobSchedule)

@@ -1,0 +1,109 @@
+package once
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+)
+
+// A Run is a run that this replica has claimed.
+type Run struct {
+	At            time.Time
+	Manual, Rerun bool
+	// Work is the job's function. Its period starts at previous.
+	Work func(ctx context.Context, previous time.Time) error
+}
+
+// Call calls r.Work in a transaction that moves the checkpoint to the run's tick. It returns nil
+// only if that tick has committed.
+func (j *Job) Call(ctx context.Context, r Run) error {
+	isFirst := j.neverCalled.Swap(0) == r.At.UnixMilli() || r.Manual
+	called, stored, err := j.call(ctx, r)
+	switch {
+	case err == nil:
+	case !called && isFirst && !r.Rerun: // so a commit of this tick is another service's
+		return fmt.Errorf("%s%w", ledger.NotStarted, err)
+	case !stored.Done.Equal(r.At):
+		return err
+	case called: // the answer to COMMIT was lost, or the job has committed by itself
+		j.warn("schedule: tick has committed in spite of an error, and is not repeated",
+			"at", r.At, "error", safetext.ShortError(err))
+	}
+	return nil
+}
+
+// call commits a run, and tries once more if the copy was out of date. After a failure it returns
+// the stored checkpoint, if it can load that.
+func (j *Job) call(ctx context.Context, r Run) (called bool, stored Checkpoint, err error) {
+	if r.Manual || r.Rerun {
+		defer j.alarm.ring()
+		if _, err := j.load(ctx); err != nil {
+			return false, Checkpoint{}, err
+		}
+	}
+	from, _ := j.checkpoint()
+	for retried := false; ; retried, from = true, stored {
+		if called, err = j.commit(ctx, from, r); err == nil {
+			return true, Checkpoint{}, nil
+		}
+		var loadErr error
+		if stored, loadErr = j.load(ctx); loadErr != nil {
+			return called, Checkpoint{}, err
+		}
+		if called || retried || stored.equal(from) {
+			return called, stored, err
+		}
+	}
+}
+
+// commit makes one transaction for a run, and reports whether r.Work was called.
+func (j *Job) commit(ctx context.Context, from Checkpoint, r Run) (called bool, err error) {
+	p := j.plan()
+	if err := p.refusal(from, r); err != nil {
+		return false, err
+	}
+	to, previous := p.through(r.At), p.previous(from)
+	called, err = transact(ctx, j.driver.config.Store, j.name, from, to,
+		func(ctx context.Context) error {
+			j.logDrop(p, from, previous)
+			return r.Work(ctx, previous)
+		})
+	if j.noteBegin(called); err == nil {
+		j.remember(to)
+	}
+	return called, err
+}
+
+// refusal returns why a run may not move the checkpoint, or nil.
+func (p plan) refusal(c Checkpoint, r Run) error {
+	switch oldest, allowed := p.oldest(c), p.allows(c, r.At, r.Manual); {
+	case !allowed && oldest.After(r.At):
+		return errors.New("schedule: not run: the job's checkpoint has passed this tick")
+	case !allowed:
+		return fmt.Errorf("schedule: not run: the tick at %s must first commit, or be skipped",
+			oldest.Format(claim.TimeLayout))
+	case r.Manual && !r.At.After(p.previous(c)):
+		return fmt.Errorf("schedule: not run: by Since or WithStartAt, the next period starts at %s",
+			p.previous(c).Format(claim.TimeLayout))
+	case r.Manual && p.isMark(r.At):
+		return errors.New("schedule: not run: a tick is only a millisecond earlier; try again")
+	}
+	return nil
+}
+
+// logDrop logs what Since or WithStartAt gives up before a period. That precedes the commit, which
+// the replica may not survive.
+func (j *Job) logDrop(p plan, c Checkpoint, previous time.Time) {
+	switch ended := p.ended(c); {
+	case p.dropsTicks(c) && (previous.After(ended) || !c.isBackfill()):
+		j.warn("schedule: owed ticks before the row's Since or WithStartAt were dropped;"+
+			" backfill them if they are needed", "first", c.Next, "from", ended, "through", previous)
+	case previous.After(ended):
+		j.logGap("WithStartAt", ended, previous)
+	}
+}

@@ -1,0 +1,102 @@
+package once
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+)
+
+// This file covers a Job's copy of its checkpoint.
+
+// historyPatience is how long the first checkpoint of a job waits for its history. Until it is
+// stored, a crash loses the job's ticks.
+const historyPatience = 30 * time.Second
+
+var errNoQuorum = errors.New("too few nodes answer")
+
+// checkpoint returns the copy. Before the first load, it returns the checkpoint of a new job.
+func (j *Job) checkpoint() (c Checkpoint, loaded bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if !j.loaded {
+		return j.plan().initial(), false
+	}
+	return j.copy, true
+}
+
+func (j *Job) remember(c Checkpoint) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.copy, j.loaded = c, true
+}
+
+// load reads the stored checkpoint into the copy, and warns if it is a surprise.
+func (j *Job) load(ctx context.Context) (c Checkpoint, err error) {
+	if err := j.driver.loadFirstUse(ctx); err != nil {
+		return c, err
+	}
+	known, loaded := j.checkpoint()
+	p, initial := j.plan(), Checkpoint{}
+	if loaded {
+		initial = p.replacement(known, earlier(j.now(), j.driver.localNow().Add(maxClockLead)))
+	} else if initial, err = j.firstCheckpoint(ctx, p); err != nil {
+		return c, err
+	}
+	if c, err = j.driver.loads.ask(ctx, loadRequest{j.name, initial}); err != nil {
+		return c, err
+	}
+	switch j.update(known, c); {
+	case p.isInFuture(c, j.now()):
+		j.surprise(inFuture, "done", c.Done)
+	case !loaded:
+	case c.equal(initial):
+		j.warn("schedule: checkpoint was deleted or lost, and is stored again;"+
+			" backfill ticks that are missing",
+			"last_known", known.Done, "from", p.ended(known), "through", p.ended(c))
+	case c.Done.Before(known.Done) && !p.isInFuture(known, j.now()):
+		j.surprise(movedBack, "done", c.Done, "last_known", known.Done)
+	case c.Done.After(known.Done) && p.isTick(c.Done) && !c.isBackfill():
+		j.unexplained.Store(new(c.Done))
+	}
+	return c, nil
+}
+
+// update stores the result of a load in the copy, which was known when the load began.
+func (j *Job) update(known, c Checkpoint) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	switch {
+	case !j.loaded:
+		j.firstDone = c.Done
+	case !j.copy.equal(known) && j.copy.Done.After(c.Done):
+		return // a commit has overtaken the load
+	case c.Done.Before(earlier(j.firstDone, known.Done)):
+		j.backfilled = later(j.backfilled, earlier(known.Done, j.now()))
+	}
+	j.copy, j.loaded = c, true
+}
+
+// firstCheckpoint returns what to store if the job has no checkpoint yet. It may read the nodes.
+func (j *Job) firstCheckpoint(ctx context.Context, p plan) (Checkpoint, error) {
+	c := p.initial()
+	if err := j.driver.checkClock(p.added); err != nil || !p.original().startsWhenStored() {
+		return c, err
+	}
+	// Most jobs have committed their last tick, and a peek shows that at little cost.
+	if last := p.floor(c.Done); !last.IsZero() && ledger.HasCheckpoint(j.peek(ctx, last).Owner) {
+		return p.startingAt(c, last), nil
+	}
+	select {
+	case j.driver.historyReads <- struct{}{}:
+		defer func() { <-j.driver.historyReads }()
+	case <-ctx.Done():
+		return c, ctx.Err()
+	}
+	read, _ := j.driver.config.Access.Engine.Jobs().ReadJob(ctx, j.name)
+	if !read.Answered() && j.now().Sub(p.added) < historyPatience {
+		return c, errNoQuorum
+	}
+	return p.continuing(c, read.Runs().All), nil
+}

@@ -1,0 +1,235 @@
+package once_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
+)
+
+// These tests follow the steps under "Maintenance" in docs/exactly-once.md.
+
+func TestRenameContinuesThePeriods(t *testing.T) {
+	for name, deployed := range map[string]float64{"early": 13, "in the last period": 25} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(s *service) {
+				when := gocron.CronJob("*/10 * * * *", false)
+				s.define(s.added, "old", when, nil, schedule.WithStartAt(minute(0)))
+				s.start(1)
+				until(deployed)
+				s.define(s.added, "old", when, nil, schedule.WithStopAt(minute(30)))
+				s.define(s.added, "new", when, nil, schedule.WithStartAt(minute(30)))
+				s.deploy()
+				if deployed < 20 { // this period is the old job's
+					until(15)
+					_, _ = schedule.Trigger(s.Context(), s.operator, "new")
+				}
+				until(41)
+				s.wantPeriods("old", "0-10 10-20")
+				s.wantPeriods("new", "20-30 30-40")
+				s.wantLog(0, "WARN")
+			})
+		})
+	}
+}
+
+func TestAbsentJobOwesItsTicksUntilItIsRetired(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.define(s.added, "bill", every(1), nil)
+		s.start(1)
+		until(1.5)
+		s.stop()
+		until(11.5)
+		s.start(1)
+		until(11.9)
+		s.wantLog(1, "WARN.*backlog.* at_least=10\n")
+		s.stop()
+		s.store.Store(checkpointtest.New())
+		until(20.5)
+		s.start(1)
+		until(21.5)
+		s.wantCommits("bill", 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 21)
+	})
+}
+
+func TestRestoreRepeatsTheLostTicks(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.define(s.added, "bill", every(40), nil)
+		s.define(s.rows, "remind", gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(minute(2))), nil)
+		s.start(1)
+		until(1)
+		backup := checkpointtest.New()
+		for _, job := range []string{"", "bill", "remind"} {
+			c, _ := s.store.Load().Get(job)
+			backup.Set(job, c)
+		}
+		until(81)
+		s.must(schedule.Pause(s.Context(), s.operator, "bill", "restore"))
+		s.store.Store(backup)
+		until(92)
+		s.wantCommits("bill", 40, 80)
+		s.wantLog(1, "moved back.*job=bill")
+		s.deploy()
+		s.must(schedule.Resume(s.Context(), s.operator, "bill"))
+		until(93)
+		s.wantCommits("bill", 40, 80, 40, 80)
+		s.wantCommits("remind", 2, 2)
+		s.wantLog(1, "moved back.*job=remind")
+	})
+}
+
+func TestBackfillRepeatsRunsWithoutTheOption(t *testing.T) {
+	for name, c := range map[string]struct {
+		at      float64
+		restart bool
+		want    string
+	}{
+		"before the first commit": {2.7, false, "1 2 0-1 1-2 2-3 3-4"},
+		"with a restart":          {3.5, true, "1 2 2-3 0-1 1-2 2-3 3-4"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(s *service) {
+				until(0.6)
+				s.definePlain("bill", every(1))
+				s.start(1)
+				until(2.5)
+				s.define(s.added, "bill", every(1), nil)
+				s.deploy()
+				until(c.at)
+				if s.backfill(0); c.restart {
+					s.deploy()
+				}
+				until(4.5)
+				s.wantPeriods("bill", c.want)
+			})
+		})
+	}
+}
+
+func TestOptionIsAddedAndRemovedWithoutAGap(t *testing.T) {
+	inBubble(t, func(s *service) {
+		for i := range 4 {
+			if until(float64(20*i + 5)); i%2 == 0 {
+				s.definePlain("bill", every(10))
+			} else {
+				s.define(s.added, "bill", every(10), nil)
+			}
+			s.deploy()
+		}
+		until(75)
+		s.wantPeriods("bill", "10 20 20-30 30-40 50 60 60-70")
+	})
+}
+
+func TestRollbackKeepsTheOwedTicks(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.define(s.added, "bill", every(1), failsAt(1), schedule.WithStartAt(minute(0)))
+		s.start(1)
+		until(3.75)
+		s.definePlain("bill", every(1))
+		s.deploy()
+		until(5.75)
+		s.define(s.added, "bill", every(1), nil)
+		s.deploy()
+		until(7.5)
+		s.wantPeriods("bill", "4 5 0-1 1-2 2-3 5-6 6-7")
+	})
+}
+
+func TestRowIsBilledOnlyWhileItIsEnabled(t *testing.T) {
+	for name, c := range map[string]struct {
+		meanwhile gocron.JobDefinition
+		back      float64
+		unseen    bool
+		want      string
+		gaps      int
+	}{
+		"absent for ticks":     {nil, 35, false, "5-10 35-40", 2},
+		"while no replica ran": {nil, 35, true, "5-10 35-40", 1},
+		"absent between ticks": {nil, 15, false, "5-10 15-20", 1},
+		"only invalid":         {gocron.CronJob("typo", false), 15, false, "5-10 10-20", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(s *service) {
+				s.start(1)
+				until(5)
+				s.putRow(every(10))
+				until(12)
+				if s.putRow(c.meanwhile); c.unseen {
+					s.stop()
+				}
+				until(c.back)
+				s.putRow(every(10))
+				until(c.back + 1)
+				s.deploy()
+				until(c.back + 6)
+				s.wantPeriods("bill", c.want)
+				s.wantLog(c.gaps, `Since.* from=\S+00:10:00.000Z through=\S+5:00.000Z`)
+			})
+		})
+	}
+}
+
+func TestEditsKeepSharedTicksAndLeaveNoGap(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.start(1)
+		until(0.5)
+		s.putRow(every(2))
+		until(1)
+		s.must(schedule.Pause(s.Context(), s.operator, "bill", ""))
+		until(8.5)
+		s.putRow(every(3))
+		until(10.5)
+		s.putRow(every(1))
+		until(11.2)
+		s.must(schedule.Resume(s.Context(), s.operator, "bill"))
+		until(11.9)
+		s.wantPeriods("bill", "0.5-6 6-9 9-11")
+		s.wantLog(0, "WARN.*dropped")
+	})
+}
+
+func TestLaterStartAtGivesUpTicksWithAWarning(t *testing.T) {
+	inBubble(t, func(s *service) {
+		for _, at := range []float64{0.5, 4.5} {
+			until(at)
+			s.define(s.added, "bill", every(1), nil, schedule.WithStartAt(time.Now()))
+			s.start(1)
+			until(at + 1)
+			s.stop()
+		}
+		s.wantPeriods("bill", "0-1 4-5")
+		s.wantLog(1, `WARN.*WithStartAt.* from=\S+00:01:00.000Z through=\S+00:04:00.000Z`)
+	})
+}
+
+func TestSkipEndsABacklogThatIsRunning(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.define(s.added, "bill", every(1), takes(2*time.Second, nil))
+		s.backfill(-100)
+		s.start(1)
+		until(0.05)
+		r := s.start(1)
+		until(0.06)
+		s.must(r.Skip(s.Context(), "bill", time.Now()))
+		until(1.5)
+		s.wantPeriods("bill", "-100--99 -99--98 0-1")
+		s.wantLog(0, "run failed")
+	})
+}
+
+func TestSkipKeepsATickThatIsNotDue(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.define(s.added, "bill", every(30), nil, schedule.WithSpread(30*time.Minute))
+		s.backfill(-30)
+		r := s.start(1)
+		until(0.05)
+		s.wantCommits("bill")
+		s.must(r.Skip(s.Context(), "bill", time.Now()))
+		until(30)
+		s.wantCommits("bill", 0)
+	})
+}

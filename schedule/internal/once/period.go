@@ -1,0 +1,160 @@
+package once
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+)
+
+// This file computes where periods start. It is pure.
+
+// maxPeriod is the longest time between two scheduled times: that of February 29, with a margin.
+const maxPeriod = 10 * 365 * 24 * time.Hour
+
+// floor returns the newest scheduled time up to t, or zero. It ignores Since and WithStartAt.
+func (p plan) floor(t time.Time) time.Time {
+	all, end := p.spec.WithoutStart(), wholeMs(t).Add(ms-1)
+	for _, window := range []time.Duration{time.Hour, 32 * 24 * time.Hour, maxPeriod} {
+		if last := all.LastTime(end.Add(-window), end); !last.IsZero() {
+			return wholeMs(last)
+		}
+	}
+	return time.Time{}
+}
+
+// isMark reports whether a Done is a millisecond after a scheduled time. The next period then
+// starts at that scheduled time, although its tick has not committed.
+func (p plan) isMark(done time.Time) bool {
+	all := p.spec.WithoutStart()
+	return all.Has(done.Add(-ms)) && !all.Has(done)
+}
+
+// past returns the checkpoint of a job whose next period starts at t, without a commit. Its Done is
+// no tick, so that Done equals a tick only if that tick has committed.
+func (p plan) past(t time.Time) Checkpoint {
+	c := p.through(t)
+	if mark := c.Done.Add(ms); p.isMark(mark) {
+		c.Done = mark
+	}
+	return c
+}
+
+// ended returns where the last period has ended.
+func (p plan) ended(c Checkpoint) time.Time {
+	if p.isMark(c.Done) {
+		return c.Done.Add(-ms)
+	}
+	return c.Done
+}
+
+// initial returns the checkpoint of a new job.
+func (p plan) initial() Checkpoint {
+	if p.former != nil {
+		return p.former.initial()
+	}
+	c := p.through(p.start(time.Time{}))
+	switch {
+	case p.spec.IsOneTime(), p.startsWhenStored():
+		return c
+	case p.since.After(c.Done):
+		return p.startingAt(c, p.since)
+	}
+	return p.startingAt(c, later(p.since, p.floor(c.Done)))
+}
+
+// startsWhenStored reports whether nothing in a recurring job says where its first period starts.
+func (p plan) startsWhenStored() bool {
+	return !p.spec.IsOneTime() && p.since.IsZero() && p.spec.Bounds.StartAt.IsZero()
+}
+
+// startingAt returns a checkpoint with the ticks of c, whose next period starts at t. It returns c
+// if t is zero.
+func (p plan) startingAt(c Checkpoint, t time.Time) Checkpoint {
+	if !t.IsZero() {
+		c.Done = p.past(earlier(t, c.Next.Add(-ms))).Done
+	}
+	return c
+}
+
+// continuing returns the first checkpoint of a job that the history may know. c is that of a new
+// job.
+func (p plan) continuing(c Checkpoint, runs []ledger.Run) Checkpoint {
+	for _, r := range slices.Backward(runs) {
+		switch at := p.scheduledTime(r); {
+		case at.After(c.Done):
+		case r.HasCheckpoint: // deleting its checkpoint has given up the ticks since then
+			return p.startingAt(c, later(at, p.floor(c.Done)))
+		case !r.Manual:
+			return p.startingAt(c, at)
+		}
+	}
+	return c
+}
+
+// scheduledTime returns the time of a run without the spread, which replicas without checkpoints
+// add to it.
+func (p plan) scheduledTime(r ledger.Run) time.Time {
+	if base := r.At.Add(-p.delay); !r.HasCheckpoint && p.isTick(base) {
+		return base
+	}
+	return r.At
+}
+
+// replacement returns what to store in place of a checkpoint that has vanished. known is its copy.
+//
+// A failover can lose a new checkpoint. So the copy holds if no tick is due, or if it shows no
+// commit yet. Any other copy may be outdated, and must not bring ticks back.
+func (p plan) replacement(known Checkpoint, now time.Time) Checkpoint {
+	c, late := known, now.Sub(p.due(p.oldest(known)))
+	hasCommit := !p.spec.HasOneTick() && p.spec.Has(known.Done)
+	if p.isInFuture(known, now) || late >= maxReach || late >= 0 && hasCommit {
+		c = p.through(now.Add(-p.delay))
+		c = p.startingAt(c, p.floor(c.Done))
+	}
+	c.Next = c.Next.Add(-ms) // the same ticks, but a load can see that it has stored this value
+	return c
+}
+
+// isInFuture reports whether only a wrong clock or a wrong edit explains a checkpoint.
+func (p plan) isInFuture(c Checkpoint, now time.Time) bool {
+	return isAhead(c.Done, later(now, p.since))
+}
+
+// original returns the plan before the edits that this replica has seen.
+func (p plan) original() plan {
+	for p.former != nil {
+		p = *p.former
+	}
+	return p
+}
+
+// enabledAt returns the row's Since if that gives up a time of the present schedule, or else zero.
+// A Since that only follows ticks of another schedule belongs to an edit, which leaves no gap.
+func (p plan) enabledAt(c Checkpoint) time.Time {
+	o := p.original()
+	if limit := o.earliest(); c.owesBefore(limit) && p.floor(limit.Add(-ms)).After(c.Done) {
+		return wholeMs(o.since)
+	}
+	return time.Time{}
+}
+
+// dropsTicks reports whether Since or WithStartAt gives up a tick that the checkpoint owes.
+func (p plan) dropsTicks(c Checkpoint) bool {
+	return c.owesBefore(later(p.original().earliest(), p.spec.Bounds.StartAt))
+}
+
+// previous returns where the next period starts. It differs from ended only if Since or WithStartAt
+// gives up the time between them.
+func (p plan) previous(c Checkpoint) time.Time {
+	start, startAt := p.ended(c), p.spec.Bounds.StartAt
+	// The checkpoint of a new job does not depend on WithStartAt, which may still be corrected.
+	awaitsStart := startAt.After(start) && start.After(p.since) && p.isMark(c.Done)
+	if awaitsStart || c.owesBefore(startAt) {
+		start = later(start, p.floor(startAt.Add(-ms)))
+	}
+	if since := p.enabledAt(c); since.After(start) {
+		start = earlier(since, p.oldest(c).Add(-ms))
+	}
+	return start
+}

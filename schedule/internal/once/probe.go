@@ -1,0 +1,48 @@
+package once
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// This file keeps a replica that cannot write, as on a standby, from claiming ticks. Its failures
+// would prolong the backoff of all replicas, and could replace the result of a committed tick.
+
+var errProbe = errors.New("schedule: this transaction only checks that the checkpoint can move")
+
+// noteBegin records whether a transaction has got as far as its work.
+func (j *Job) noteBegin(began bool) {
+	j.refused.Store(!began)
+	j.driver.refused.Store(!began)
+}
+
+// canCommit reports whether this replica can move the checkpoint to a tick. In doubt it tries that
+// in a transaction, and rolls back.
+func (l *loop) canCommit(ctx context.Context, f facts, at time.Time) bool {
+	switch {
+	case l.ownToken != 0:
+		return true
+	case f.lacksCommit():
+		l.surprise(movedBack, "done", f.checkpoint.Done)
+	case !l.refused.Load() && !l.driver.refused.Load():
+		return true
+	}
+	err := callStore(ctx, func(ctx context.Context) error {
+		called, err := transact(ctx, l.driver.config.Store, l.name, f.checkpoint, f.plan.through(at),
+			func(context.Context) error { return errProbe })
+		if called {
+			return nil
+		}
+		return err
+	})
+	if err != nil && ctx.Err() == nil {
+		l.attempts.probes++
+		l.noteProblem(at, causeDatabase, err.Error())
+		if l.refused.Load() { // a single failure can be a race with another replica
+			l.surprise(cannotMove, "at", at, "error", err)
+		}
+	}
+	l.noteBegin(err == nil)
+	return err == nil
+}

@@ -1,0 +1,55 @@
+package once
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+)
+
+// Skip waits up to skipPatience for a run in progress, with skipPause between two tries.
+const skipPatience, skipPause = 5 * time.Second, 100 * time.Millisecond
+
+// Skip gives up the due ticks through a time. It keeps further runs from starting, and blocks until
+// a run in progress has ended, for about skipPatience, or until ctx ends.
+func (j *Job) Skip(ctx context.Context, through time.Time) error {
+	defer j.alarm.ring()
+	through = earlier(through, j.now().Add(-j.config.Delay))
+	var hold *redlock.Lock
+	var from, to Checkpoint
+	for began := time.Now(); ; {
+		c, err := j.load(ctx)
+		p := j.plan()
+		switch {
+		case err != nil:
+			return err
+		case c.equal(to): // the answer to the last COMMIT was lost
+			j.skipped(p.oldest(from), p.ended(from), p.ended(to))
+			return nil
+		case p.oldest(c).After(through):
+			return nil
+		}
+		if hold == nil { // Skip also works without the lock, as while Redis is down
+			if hold, _ = j.config.Claimer.HoldClaims(ctx); hold != nil {
+				defer hold.Unlock(context.WithoutCancel(ctx))
+			}
+		}
+		from, to = c, p.past(later(p.oldest(c), p.floor(through)))
+		if err = j.move(ctx, from, to, "Skip"); err == nil {
+			j.skipped(p.oldest(from), p.ended(from), p.ended(to))
+			return nil
+		}
+		if time.Since(began) >= skipPatience || !claim.Sleep(ctx, skipPause) {
+			return fmt.Errorf("%w (if a run is in progress, cancel it; calling Skip again is safe)", err)
+		}
+	}
+}
+
+// skipped reports that the ticks from first through last were given up. The period of the first
+// started at from.
+func (j *Job) skipped(first, from, last time.Time) {
+	j.warn("schedule: owed ticks were skipped, and their periods are given up",
+		"first", first, "from", from, "through", last)
+}

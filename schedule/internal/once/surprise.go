@@ -1,0 +1,105 @@
+package once
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// A surprise is a state of a checkpoint that the replica obeys, but that an operator should check.
+// It says what to do.
+type surprise string
+
+const (
+	inFuture surprise = "checkpoint is in the future, and no tick runs until then;" +
+		" check the clocks, and lower it as for a backfill"
+	movedBack surprise = "checkpoint has moved back, so committed ticks run again;" +
+		" unless this is a backfill or a restore, check that the replica uses the primary"
+	movedByOthers surprise = "checkpoint has moved without a run of this service;" +
+		" unless you have edited it, give each Prefix its own table"
+	cannotMove surprise = "checkpoint cannot be moved, so this replica leaves the tick to others;" +
+		" check that it uses the primary, and that no replica has stalled"
+)
+
+const (
+	// surpriseShown is how long Job.Warning returns a surprise that was an event.
+	surpriseShown = time.Hour
+	// A backlog gets a warning if it has longBacklog ticks, or two of which one is oldBacklog late.
+	longBacklog, oldBacklog = 10, 24 * time.Hour
+	// maxBacklog is how many ticks that warning counts.
+	maxBacklog = 10_000
+)
+
+// surprises records when the surprises of a job were logged. The zero value has none.
+type surprises struct {
+	mu     sync.Mutex
+	logged map[surprise]time.Time
+}
+
+// add reports whether to log a surprise, which is so once in idlePoll.
+func (s *surprises) add(what surprise) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.logged[what]) < idlePoll {
+		return false
+	}
+	if s.logged == nil {
+		s.logged = map[surprise]time.Time{}
+	}
+	s.logged[what] = time.Now()
+	return true
+}
+
+func (s *surprises) isRecent(what surprise) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Since(s.logged[what]) < surpriseShown
+}
+
+func (j *Job) surprise(what surprise, attrs ...any) {
+	if j.surprises.add(what) {
+		j.warn("schedule: "+string(what), attrs...)
+	}
+}
+
+// Warning returns what an operator should know about the checkpoint, or "". It does not block.
+func (j *Job) Warning() string {
+	if j.driver.started.Load() == nil {
+		return ""
+	}
+	switch c, loaded := j.checkpoint(); {
+	case loaded && j.plan().isInFuture(c, j.now()):
+		return string(inFuture)
+	case j.surprises.isRecent(movedByOthers):
+		return string(movedByOthers)
+	case j.surprises.isRecent(movedBack):
+		return string(movedBack)
+	}
+	return ""
+}
+
+// explainMove warns if a load has found a commit that no replica on these nodes can have made.
+func (l *loop) explainMove(ctx context.Context) {
+	at := l.unexplained.Swap(nil)
+	if at == nil || hasCommitted(l.peek(ctx, *at)) {
+		return
+	}
+	read, _ := l.driver.config.Access.Engine.Jobs().ReadJob(ctx, l.name)
+	if read.Answered() && read.Runs().NeverCalled(*at) {
+		l.surprise(movedByOthers, "done", *at)
+	}
+}
+
+// announceBacklog warns once before the ticks of a long backlog run.
+func (l *loop) announceBacklog(f facts, first time.Time) {
+	if l.announced {
+		return
+	}
+	n := count{first: first, next: first}
+	n.extend(f.plan, f.now, maxBacklog)
+	if n.ticks >= longBacklog || n.ticks > 1 && f.now.Sub(f.plan.due(first)) >= oldBacklog {
+		l.announced = true
+		l.warn("schedule: job runs a backlog of owed ticks; if they are not needed, call Skip",
+			"first", first, "at_least", n.ticks)
+	}
+}
