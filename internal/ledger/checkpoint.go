@@ -21,8 +21,21 @@ type Run struct {
 	HasCheckpoint bool
 }
 
-// NotStarted begins the error of an attempt if no attempt of its tick has called the job's function.
-const NotStarted = "not started: "
+// The error of an attempt can begin with one of these texts.
+const (
+	// NotStarted says that no attempt of the tick has called the job's function.
+	NotStarted = "not started: "
+	// NotRepeated says that the job's function has failed, but the checkpoint has moved.
+	NotRepeated = "not repeated, because its checkpoint has committed: "
+	// Panicked says that the job's function has panicked.
+	Panicked = "schedule: run panicked: "
+)
+
+// MayHaveSucceeded reports whether a commit of the tick shows that its run has succeeded.
+func (r Run) MayHaveSucceeded() bool {
+	return r.MayHaveCalled() && !strings.HasPrefix(r.Err, NotRepeated) &&
+		!strings.HasPrefix(r.Err, Panicked)
+}
 
 // MayHaveCalled reports whether this attempt or an earlier one may have called the job's function.
 func (r Run) MayHaveCalled() bool { return r.Owner != "" && !strings.HasPrefix(r.Err, NotStarted) }

@@ -72,7 +72,7 @@ func (c *Claimer) ranSince(ctx context.Context, t Tick, seen ledger.Runs) bool {
 // RecordCommitted stores a success for a run whose transaction has committed, unless the nodes have
 // one. It reports whether it has sent a result, and does not block.
 func (r *Recorder) RecordCommitted(run ledger.Run) bool {
-	if !run.HasCheckpoint || run.Status == ledger.StatusDone || !run.MayHaveCalled() {
+	if !run.HasCheckpoint || run.Status == ledger.StatusDone || !run.MayHaveSucceeded() {
 		return false
 	}
 	// With the same token, a failure that the run's replica sends late would replace this result.

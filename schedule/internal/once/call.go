@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
@@ -23,6 +24,13 @@ type Run struct {
 // only if that tick has committed.
 func (j *Job) Call(ctx context.Context, r Run) error {
 	isFirst := j.neverCalled.Swap(0) == r.At.UnixMilli() || r.Manual
+	var failed atomic.Bool
+	work := r.Work
+	r.Work = func(ctx context.Context, previous time.Time) error {
+		err := work(ctx, previous)
+		failed.Store(err != nil)
+		return err
+	}
 	called, stored, err := j.call(ctx, r)
 	switch {
 	case err == nil:
@@ -30,6 +38,8 @@ func (j *Job) Call(ctx context.Context, r Run) error {
 		return fmt.Errorf("%s%w", ledger.NotStarted, err)
 	case !stored.Done.Equal(r.At):
 		return err
+	case failed.Load(): // after a statement that commits, such as TRUNCATE on MySQL
+		return fmt.Errorf("%s%w", ledger.NotRepeated, err)
 	case called: // the answer to COMMIT was lost, or the job has committed by itself
 		j.warn("schedule: tick has committed in spite of an error, and is not repeated",
 			"at", r.At, "error", safetext.ShortError(err))

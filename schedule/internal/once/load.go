@@ -54,7 +54,8 @@ func (j *Job) load(ctx context.Context) (c Checkpoint, err error) {
 	case c.equal(initial):
 		j.warn("schedule: checkpoint was deleted or lost, and is stored again;"+
 			" backfill ticks that are missing",
-			"last_known", known.Done, "from", p.ended(known), "through", p.ended(c))
+			"last_known", known.Done, "from", earlier(p.ended(known), p.ended(c)),
+			"through", p.ended(c))
 	case c.Done.Before(known.Done) && !p.isInFuture(known, j.now()):
 		j.surprise(movedBack, "done", c.Done, "last_known", known.Done)
 	case c.Done.After(known.Done) && p.isTick(c.Done) && !c.isBackfill():

@@ -12,6 +12,9 @@ import (
 // maxPeriod is the longest time between two scheduled times: that of February 29, with a margin.
 const maxPeriod = 10 * 365 * 24 * time.Hour
 
+// maxStandbyLag is how much a failover is assumed to lose.
+const maxStandbyLag = time.Minute
+
 // floor returns the newest scheduled time up to t, or zero. It ignores Since and WithStartAt.
 func (p plan) floor(t time.Time) time.Time {
 	all, end := p.spec.WithoutStart(), wholeMs(t).Add(ms-1)
@@ -104,11 +107,14 @@ func (p plan) scheduledTime(r ledger.Run) time.Time {
 // replacement returns what to store in place of a checkpoint that has vanished. known is its copy.
 //
 // A failover can lose a new checkpoint. So the copy holds if no tick is due, or if it shows no
-// commit yet. Any other copy may be outdated, and must not bring ticks back.
+// commit yet. Any other copy may be outdated, and must not bring ticks back. A reminder that ran
+// at once can lose its commit too, so it starts anew, as it would on a replica that restarts.
 func (p plan) replacement(known Checkpoint, now time.Time) Checkpoint {
 	c, late := known, now.Sub(p.due(p.oldest(known)))
 	hasCommit := !p.spec.HasOneTick() && p.spec.Has(known.Done)
-	if p.isInFuture(known, now) || late >= maxReach || late >= 0 && hasCommit {
+	if p.spec.HasOneTick() && p.isTick(known.Done) && known.Done.Sub(p.added) < maxStandbyLag {
+		c = p.initial()
+	} else if p.isInFuture(known, now) || late >= maxReach || late >= 0 && hasCommit {
 		c = p.through(now.Add(-p.delay))
 		c = p.startingAt(c, p.floor(c.Done))
 	}

@@ -123,13 +123,15 @@ func transact(
 	defer cancel(nil)
 	timer := time.AfterFunc(storeTimeout, func() { cancel(errBlocked) })
 	defer timer.Stop()
+	var began atomic.Bool // a Store may call work on another goroutine, and return before it
 	err = store.Advance(ctx, job, from, to, func(ctx context.Context) error {
-		if called = called || timer.Stop(); !called { // a Store may repeat its transaction
+		if !began.Load() && !timer.Stop() { // a Store may repeat its transaction
 			return errBlocked
 		}
+		began.Store(true)
 		return work(ctx)
 	})
-	switch {
+	switch called = began.Load(); {
 	case !called && context.Cause(ctx) == errBlocked:
 		err = errBlocked
 	case !called && err == nil:

@@ -36,12 +36,15 @@ func TestFailoverThatLosesNewCheckpointsLosesNoTick(t *testing.T) {
 		s.start(2)
 		until(0.5)
 		s.define(s.rows, "remind", gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(minute(2))), nil)
+		s.define(s.rows, "at once", gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(minute(0.5))), nil)
 		s.putRow(every(2))
 		until(1)
 		s.store.Store(checkpointtest.New())
 		until(4.5)
 		s.wantCommits("remind", 2)
 		s.wantPeriods("bill", "0.5-2 2-4")
+		until(12)
+		s.wantCommits("at once", 0.5, 0.5) // the failover has lost the first commit
 	})
 }
 
@@ -133,5 +136,22 @@ func TestTickThatKillsItsReplicaLateGetsABackoff(t *testing.T) {
 		if after := len(s.callsOf("bill")); before != 4 || after != 5 {
 			s.Errorf("got %d and then %d attempts, want the fifth after a backoff of 40 s", before, after)
 		}
+	})
+}
+
+func TestFailureAfterTheJobsOwnCommitStaysAFailure(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.define(s.added, "bill", every(1), func(_ context.Context, tick schedule.Tick) error {
+			s.store.Load().Set("bill", schedule.Checkpoint{Done: tick.At, Next: tick.At.Add(time.Minute)})
+			if tick.At.Equal(minute(2)) {
+				panic("a bug")
+			}
+			return errBroken
+		})
+		s.start(2)
+		until(3.5)
+		s.wantLog(3, "run failed")
+		s.wantFate("bill", 1, schedule.FateFailed)
+		s.wantFate("bill", 2, schedule.FateFailed)
 	})
 }
