@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,6 +21,7 @@ import (
 )
 
 // TestExactlyOnce checks that each tick of WithExactlyOnce commits once, in order, whatever fails.
+// It also checks the periods of rows under maintenance.
 // Each seed runs on one node and on three. It takes the same environment variables as TestDeploys.
 func TestExactlyOnce(t *testing.T) {
 	t.Parallel()
@@ -48,20 +51,26 @@ var errConnection = errors.New("the connection to the database broke")
 // A database has the checkpoints, the rows and the committed work of a simulation.
 type database struct {
 	*cluster
-	store *checkpointtest.Store
-	rand  *rand.Rand // only runFaults uses it
+	store   atomic.Pointer[checkpointtest.Store]
+	periods *periodChecker
+	rand    *rand.Rand // only runFaults uses it
 
 	mu        sync.Mutex // guards the fields below
 	spread    time.Duration
 	reminders map[string]time.Time
 	commits   map[string][]schedule.Tick // it has no unique key
 	errs      []string
+	loaded    map[string]bool // the jobs that may have a checkpoint
+	maintenance
 }
 
 // runCheckpointed is the rest of scenario.run, once the nodes have started.
 func (cl *cluster) runCheckpointed() []string {
-	db := &database{cluster: cl, store: checkpointtest.New(), rand: cl.rand(databaseStream),
-		spread: time.Second, reminders: map[string]time.Time{}, commits: map[string][]schedule.Tick{}}
+	db := &database{cluster: cl, periods: newPeriodChecker(), rand: cl.rand(databaseStream),
+		spread: time.Second, reminders: map[string]time.Time{}, commits: map[string][]schedule.Tick{},
+		loaded: map[string]bool{}, maintenance: maintenance{every: time.Minute, since: cl.start,
+			renames: []time.Time{cl.start.Add(time.Minute).Truncate(time.Minute)}}}
+	db.store.Store(checkpointtest.New())
 	cl.database, cl.from = db, cl.start
 	cl.outages = slices.DeleteFunc(cl.outages, func(f fault) bool { return f.to.After(db.end()) })
 	for i := range cl.replicas {
@@ -77,6 +86,7 @@ func (cl *cluster) runCheckpointed() []string {
 	time.Sleep(cl.length)
 	close(cl.over)
 	injectors.Wait()
+	db.endMaintenance()
 	for end := time.Now().Add(maxSettleTime); db.violations() != nil && time.Now().Before(end); {
 		time.Sleep(10 * time.Second)
 	}
@@ -120,7 +130,7 @@ func (db *database) violations() []string {
 	due := db.dueTicks()
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	all := slices.Clone(db.errs)
+	all := slices.Concat(db.errs, db.periodViolations())
 	for job, want := range due {
 		var got []time.Time
 		for i, tick := range db.commits[job] {
@@ -156,8 +166,11 @@ func (db *database) runFaults() {
 		if db.rand.IntN(20) == 0 {
 			deployer.stopAll()
 		}
-		pick(db.rand, hitReplica, hitReplica, db.wipeNodes, db.goDown, db.operate)()
-		db.pause(between(db.rand, time.Second, time.Minute))
+		pick(db.rand, hitReplica, hitReplica, db.wipeNodes, db.goDown, db.operate, db.failOver)()
+		for range 2 {
+			db.maintain()
+			db.pause(between(db.rand, time.Second, 30*time.Second))
+		}
 	}
 }
 
@@ -170,14 +183,14 @@ func (db *database) wipeNodes() {
 
 func (db *database) goDown() {
 	db.event("outages of the database")
-	db.store.Fail(errConnection)
+	db.store.Load().Fail(errConnection)
 	db.pause(between(db.rand, time.Second, time.Minute))
-	db.store.Fail(nil)
+	db.store.Load().Fail(nil)
 }
 
 // operate makes a request that may fail, and must neither add nor drop a scheduled tick.
 func (db *database) operate() {
-	p, job := db.checker.liveProcess(), pick(db.rand, "bill", "report")
+	p, job := db.checker.liveProcess(), pick(db.rand, "bill", "report", "edited")
 	if p == nil {
 		return
 	}
@@ -204,9 +217,12 @@ func (p *process) databaseOptions() []schedule.Option {
 	missed := func(e schedule.TickEvent) {
 		db.mu.Lock()
 		defer db.mu.Unlock()
-		db.errs = append(db.errs, fmt.Sprintf("%s has reported %v", p.name, e.Err))
+		if e.Tick.Job != "switched" {
+			db.errs = append(db.errs, fmt.Sprintf("%s has reported %v", p.name, e.Err))
+		}
 	}
 	return []schedule.Option{schedule.WithCheckpoints(connection{p}),
+		schedule.WithLogger(slog.New(slog.NewMultiHandler(p.trace.Logger(p.name).Handler(), db.periods))),
 		schedule.WithSource(connection{p}.rows, 20*time.Second),
 		schedule.WithObserver(&schedule.Observer{Missed: missed})}
 }
@@ -231,7 +247,7 @@ func (c connection) periodic(name string, every time.Duration) schedule.Job {
 func (c connection) rows(context.Context, ...string) ([]schedule.Job, error) {
 	db := c.database
 	db.mu.Lock()
-	rows := []schedule.Job{c.periodic("report", reportEvery)}
+	rows := append(c.maintainedRows(), c.periodic("report", reportEvery))
 	for name, at := range db.reminders {
 		rows = append(rows, schedule.Job{Name: name, Run: c.work,
 			When:    gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(at)),
@@ -286,7 +302,12 @@ func (c connection) work(ctx context.Context, tick schedule.Tick) error {
 func (c connection) Load(
 	ctx context.Context, initial map[string]schedule.Checkpoint,
 ) (map[string]schedule.Checkpoint, error) {
-	found, err := c.database.store.Load(ctx, initial)
+	c.database.mu.Lock()
+	for job := range initial {
+		c.database.loaded[job] = true
+	}
+	c.database.mu.Unlock()
+	found, err := c.database.store.Load().Load(ctx, initial)
 	return found, errors.Join(err, c.roundTrip())
 }
 
@@ -299,7 +320,7 @@ func (c connection) Advance(
 	if err := c.roundTrip(); err != nil {
 		return err
 	}
-	err := c.database.store.Advance(context.WithoutCancel(ctx), job, from, to, work)
+	err := c.database.store.Load().Advance(context.WithoutCancel(ctx), job, from, to, work)
 	switch {
 	case err != nil:
 		return err
