@@ -19,7 +19,7 @@ func init() {
 			Access: s.access, Client: s.client, Shared: &s.shared, Job: v.settings,
 			QuorumFailure: v.quorumFailure, Uptime: v.uptime, Now: v.now, State: v.state,
 			LongestRun: s.runner.running.longest, LocalNames: v.localNames, Timeout: v.timeout,
-			Slots: s.slots.Status, SlotWait: s.slots.OldestWait,
+			Slots: s.slots.Status, SlotWait: s.slots.OldestWait, SetBackFrom: s.clock.SetBackFrom,
 			Source: v.source, IsRow: func(name string) bool { return s.jobs.findRow(name) != nil },
 		}
 	}

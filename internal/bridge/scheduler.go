@@ -33,6 +33,8 @@ type Scheduler struct {
 	Timeout       func(name string) time.Duration         // of WithTimeout; 0 if there is none
 	LongestRun    func(name string) (time.Duration, bool) // of the runs in progress on this replica
 
+	SetBackFrom func() time.Time // see gocronx.Clock.SetBackFrom
+
 	Slots    func() Slots
 	SlotWait func(name string) (SlotWait, bool) // of the job's oldest tick that waits for a slot
 

@@ -22,6 +22,8 @@ type JobHistory struct {
 	Pause    script.Control // the newest pause record, which may have ended; zero if there is none
 
 	Conflict script.ScheduleConflict // see mergeConflicts
+
+	BlockedUntil time.Time // see Snapshot.BlockedUntil
 }
 
 // statusByOutcome maps the outcome of a finished run to the status of its tick.
@@ -81,6 +83,7 @@ func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 	for _, t := range slices.Concat(h.Waiting, forRun) {
 		at[t.UnixMilli()] = true
 	}
+	h.BlockedUntil = Snapshot{nodes: jobs}.BlockedUntil()
 	drop := newestControl(jobs, dropOf)
 	h.Pause = newestControl(jobs, pauseOf)
 	h.Pause.By, h.Pause.Reason = truncate(h.Pause.By), truncate(h.Pause.Reason)

@@ -56,6 +56,7 @@ func (v view) detail(j *job, config bridge.Job, may func(action string) bool) de
 	if d.Source = v.invalidRow(j.Name); j.isRow {
 		d.Source = cmp.Or(v.sourceFailure(), v.futureSince(j.Name))
 	}
+	d.Source = cmp.Or(d.Source, v.setback(j))
 	d.layout = v.layout(d.Job.Name, d.Problem != nil || d.Source != nil)
 	if ticks := j.Ticks[:min(len(j.Ticks), maxSlots)]; len(ticks) > 0 {
 		d.Lanes, d.Axis = v.lanes(j, ticks), v.axis(ticks)

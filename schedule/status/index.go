@@ -72,6 +72,9 @@ func (v view) index() index {
 	x := index{Day: v.day, Query: safetext.Text(v.query), Hours: v.hours(), Slots: minSlots}
 	x.Source, x.Queue, x.Invalid = v.sourceFailure(), v.slotQueue(), v.invalidRows()
 	x.Findings = v.sourceFindings()
+	if m := v.setback(v.jobs...); m != nil {
+		x.Findings = append(x.Findings, m)
+	}
 	var soonest *job
 	unhealthy := v.addProblems(&x)
 	local, paused := 0, 0
@@ -190,6 +193,8 @@ func (v view) headline(problems, local, paused int) string {
 		return "No quorum: " + v.nodes.countdown()
 	case !v.nodes.HasQuorum():
 		return "No quorum: too few nodes vote"
+	case v.setback(v.jobs...) != nil:
+		return setbackHeadline
 	case v.sourceFails():
 		return "The source of jobs fails"
 	case v.rows.Contradicted > 0:

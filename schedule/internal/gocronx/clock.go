@@ -42,6 +42,7 @@ type Clock struct {
 	offset     time.Duration // this clock minus the monotonic clock, if synced
 	wallOffset time.Duration // wall clock minus monotonic clock, at the last Correct
 	frozenAt   time.Time     // the time shown during Freeze; otherwise zero
+	reached    time.Time     // the latest time shown before a correction
 	pending    map[*clockTimer]struct{}
 }
 
@@ -114,8 +115,19 @@ func (c *Clock) Correct() {
 	if c.synced && (newOffset-c.offset).Abs() <= minCorrection {
 		return
 	}
+	if shown := time.Unix(0, int64(local.Mono+c.offset)); c.synced && shown.After(c.reached) {
+		c.reached = shown
+	}
 	c.offset, c.synced = newOffset, true
 	c.resetTimers()
+}
+
+// SetBackFrom returns the latest time from which the clock was corrected, or zero. If that is in
+// the future, the nodes' clocks were set back, and gocron waits for the ticks after that time.
+func (c *Clock) SetBackFrom() time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.reached
 }
 
 // resetTimers reschedules all pending timers. The caller must hold c.mu.

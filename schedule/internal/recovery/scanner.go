@@ -31,7 +31,7 @@ const (
 type Config struct {
 	Access bridge.Access
 	Clock  *gocronx.Clock // follows the nodes' clocks
-	Logger *slog.Logger   // for conflicts of schedules
+	Logger *slog.Logger   // for conflicts of schedules, and clocks that were set back
 
 	// Slots limits the catch-up runs and further attempts. It may be nil if no job has either.
 	Slots *slots.Pool
@@ -51,6 +51,7 @@ type Scanner struct {
 	agenda    agenda
 	memories  memories
 	conflicts conflictLog
+	setbacks  setbackLog
 
 	// Set by SetStart.
 	start   clock.Reading
@@ -61,6 +62,7 @@ type Scanner struct {
 func NewScanner(config Config) *Scanner {
 	return &Scanner{config: config, wake: make(chan struct{}, 1),
 		queued:    make(map[*Job]bool),
+		setbacks:  setbackLog{logger: config.Logger},
 		conflicts: conflictLog{engine: config.Access.Engine, logger: config.Logger}}
 }
 
@@ -111,6 +113,7 @@ func (s *Scanner) Pass(ctx context.Context, jobs []*Job) time.Duration {
 // review does the part of a pass that needs all jobs.
 func (s *Scanner) review(ctx context.Context, jobs []*Job) {
 	s.conflicts.check(ctx, jobs)
+	s.setbacks.check(s.config.Clock.SetBackFrom(), s.config.Clock.Now())
 	s.memories.sweep(jobs, time.Now())
 }
 
@@ -182,6 +185,7 @@ func (s *Scanner) scanBatch(ctx context.Context, jobs []*Job, snapshots []ledger
 	now, start := s.config.Clock.Now(), s.config.Clock.At(s.start)
 	from := make([]time.Time, len(jobs))
 	for i, j := range jobs {
+		s.setbacks.check(snapshots[i].BlockedUntil(), now)
 		from[i] = j.scanStart(snapshots[i], start)
 		if !j.state.times.Covers(from[i], now) {
 			j.state.times = j.Spec.PastTimes(from[i], now)

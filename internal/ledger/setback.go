@@ -1,0 +1,33 @@
+package ledger
+
+import (
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+// MinSetback is how far the nodes' clocks must have been set back to need an operator. After a
+// smaller step, the jobs resume before the operator could act.
+const MinSetback = time.Minute
+
+// BlockedUntil returns the time up to which a majority of the nodes has recorded ticks that are not
+// due yet, or zero. No node accepts a tick early, so their clocks have been set back since.
+func (r Snapshot) BlockedUntil() time.Time {
+	until := -r.majority(func(j *script.Job) int64 { return -blockedUntil(j) })
+	if until <= 0 {
+		return time.Time{}
+	}
+	return timeOf(until)
+}
+
+// blockedUntil is BlockedUntil for one node, in ms.
+func blockedUntil(j *script.Job) int64 {
+	until := max(j.PrunedUpTo, j.Since.Milliseconds()) // Since has the mark of deleted records
+	for _, t := range j.Ticks {
+		until = max(until, t.At)
+	}
+	if until <= (j.Time + MinSetback).Milliseconds() {
+		return 0
+	}
+	return until
+}
