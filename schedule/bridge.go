@@ -9,6 +9,8 @@ import (
 // init gives package status access to a Scheduler without adding to the public API.
 func init() {
 	bridge.RerunUnchanged = rerunUnchanged
+	bridge.TriggerOnce = triggerOnce
+	bridge.StoredSchedule = storedSchedule
 	bridge.OpenScheduler = func(scheduler any) bridge.Scheduler {
 		s, _ := scheduler.(*Scheduler)
 		if s == nil || s.access.Engine == nil {

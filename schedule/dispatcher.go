@@ -138,7 +138,7 @@ func (d *dispatcher) request(j *job, req script.Control, stored bool) bool {
 // operator gets the error.
 func (d *dispatcher) startRequest(j *job, req script.Control, stored bool) {
 	if j.row != nil {
-		if j = d.currentJob(j); j == nil {
+		if j = d.currentJob(j); j == nil || j.refusesBulkRerun(req) {
 			return
 		}
 	}

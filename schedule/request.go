@@ -99,6 +99,7 @@ func rerunUnchanged(
 		case a.history.Pause.Pause().InForce():
 			return ErrJobPaused
 		}
+		req.Reason = bulkReason
 		tick, err = a.request(ctx, req)
 		return err
 	})

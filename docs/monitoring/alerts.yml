@@ -59,6 +59,21 @@ groups:
       - record: job_quorum:quorumlock_quorum_size:max
         expr: max by (job, quorumlock_quorum) (quorumlock_quorum_size)
 
+      # One alert for an outage. It fires before the alerts of the single jobs, so that Alertmanager
+      # can inhibit those; see docs/monitoring.md. The metrics cover at most 100 rows of a source.
+      - alert: ManyJobsFail
+        expr: |
+          count by (job) (
+            job:quorumlock_job_failures:max > 0 unless job:quorumlock_job_paused:max == 1
+          ) >= 10
+        for: 30s
+        labels: { severity: page }
+        annotations:
+          summary: "At least {{ $value }} jobs did not succeed"
+          description: >-
+            The status page names the cause. Fix it, then list the ticks with
+            `quorumlock rerun-all -since 2h`, also with `-status failed`, and add `-yes`.
+
       # A job failed and will not run again soon. "unless" also covers jobs without a next tick.
       - alert: JobNeedsAHand
         expr: |
@@ -111,7 +126,7 @@ groups:
           summary: "{{ $labels.quorumlock_job_name }} has owed a tick for {{ $value | humanizeDuration }}"
           description: >-
             The status page shows the last error. Fix the cause, and the ticks run by themselves.
-            Skip a tick only if its work is not needed.
+            Give up a tick only if its work is not needed.
 
       # While a run hangs, later ticks are skipped, or with OverlapAllow they hang too. Neither
       # counts as a failure. The part after "or" covers a run that is not in the history, such as a

@@ -23,6 +23,31 @@ tests:
       - { eval_time: 5m, alertname: JobKeepsFailing, exp_alerts: [] }
       - { eval_time: 11m, alertname: JobNeedsAHand, exp_alerts: [] }
 
+  - name: ten failing jobs raise one alert for all; replicas and paused jobs do not count
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="r0"}', values: '1x9' }
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="r1"}', values: '1x9' }
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="r2"}', values: '1x9' }
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="r3"}', values: '1x9' }
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="r4"}', values: '1x9' }
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="r5"}', values: '1x9' }
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="r6"}', values: '1x9' }
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="r7"}', values: '1x9' }
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="r8"}', values: '1x9' }
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="r9"}', values: '1x9' }
+      - { series: 'quorumlock_job_failures{job="shop",instance="b",quorumlock_job_name="r0"}', values: '1x9' }
+      - { series: 'quorumlock_job_paused{job="shop",instance="a",quorumlock_job_name="r0"}', values: '0x4 1x4' }
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: ManyJobsFail
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop }
+            exp_annotations:
+              summary: "At least 10 jobs did not succeed"
+              description: "The status page names the cause. Fix it, then list the ticks with `quorumlock rerun-all -since 2h`, also with `-status failed`, and add `-yes`."
+      - { eval_time: 7m, alertname: ManyJobsFail, exp_alerts: [] }
+
   - name: an owed tick raises an alert until it commits; a pause, a long run and a stale replica do not
     interval: 1m
     input_series:
@@ -45,7 +70,7 @@ tests:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: bill }
             exp_annotations:
               summary: "bill has owed a tick for 13m 0s"
-              description: "The status page shows the last error. Fix the cause, and the ticks run by themselves. Skip a tick only if its work is not needed."
+              description: "The status page shows the last error. Fix the cause, and the ticks run by themselves. Give up a tick only if its work is not needed."
       - { eval_time: 17m, alertname: JobOwesTicks, exp_alerts: [] }
 
   - name: a manual run resolves the alert, even after its replica is gone, until the next failure

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
 )
 
 // OpenScheduler returns the internals of a *schedule.Scheduler. If the scheduler is nil or was not
@@ -15,6 +17,19 @@ var OpenScheduler func(scheduler any) Scheduler
 var RerunUnchanged func(
 	ctx context.Context, client any, job string, at time.Time, token uint64,
 ) (mayStart bool, err error)
+
+// TriggerOnce is like schedule.Trigger, and returns Tick.At. While the nodes have a request with
+// the same key, it returns the time of that request, and starts no further run.
+var TriggerOnce func(ctx context.Context, client any, job, key string) (time.Time, error)
+
+// StoredSchedule returns the schedule that a job's history describes.
+var StoredSchedule func(ledger.JobHistory) Schedule
+
+// A Schedule is a spec.Stored.
+type Schedule interface {
+	Next(after time.Time) time.Time
+	Keeps(at time.Time) bool
+}
 
 // A Scheduler holds the internals of a scheduler that package status needs. None of its functions
 // waits for a node.

@@ -21,6 +21,11 @@ type JobHistory struct {
 	Waiting  []time.Time    // missed ticks that wait for a catch-up run, oldest first
 	Pause    script.Control // the newest pause record, which may have ended; zero if there is none
 
+	ReadAt     time.Time               // by the nodes' clocks
+	Former     []script.FormerSchedule // newest first
+	Pruned     []PrunedSpan            // only in the read of a job's status
+	PrunedUpTo time.Time               // see Snapshot.PrunedUpTo
+
 	Conflict script.ScheduleConflict // see mergeConflicts
 
 	BlockedUntil time.Time // see Snapshot.BlockedUntil
@@ -59,6 +64,7 @@ func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 	m := merger{requested: requested, runningTicks: lockedTicks(jobs), floors: floors}
 	var starts []int64
 	var newestSchedule int64
+	var former []script.FormerSchedule
 	at := make(map[int64]bool)
 	for _, j := range jobs {
 		node := newNodeHistory(j, newest)
@@ -68,6 +74,9 @@ func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 		}
 		if j != nil && j.ScheduleSince > newestSchedule {
 			newestSchedule, m.schedule = j.ScheduleSince, j.Schedule
+		}
+		if j != nil && len(j.Former) > 0 && (former == nil || j.Former[0].Until > former[0].Until) {
+			former = j.Former
 		}
 	}
 	for _, t := range requested {
@@ -112,6 +121,8 @@ func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 			h.Ticks = append(h.Ticks, tick)
 		}
 	}
+	h.ReadAt, h.Former = timeOf(m.now()), former
+	h.Pruned, h.PrunedUpTo = m.prunedSpans(h.Ticks, drop), Snapshot{nodes: jobs}.PrunedUpTo()
 	return h
 }
 

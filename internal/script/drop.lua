@@ -1,12 +1,12 @@
 -- drop: prunes old tick records and run results from a job's hash. It keeps
---   - all ticks younger than Grace, but at most 512, and at least as many as the stored schedule
---     says (8 if there is none);
+--   - all ticks younger than Grace or from the start of a hold on (see hold.lua), but at most 512,
+--     and at least as many as the stored schedule says (8 if there is none);
 --   - up to four older ticks without a result, which may still be running or waiting for a retry;
 --   - the job's lastResults if it has a stored schedule, so that skipped or unfinished ticks cannot
 --     hide how its runs end.
 --
 -- Hash fields are unordered, so pruning must sort them. It runs only when there are many fields.
--- This fragment is prepended to commit.lua and result.lua.
+-- This fragment is prepended to commit.lua and result.lua, after pruned.lua.
 local call = redis.call
 
 local function drop(hash, schedule, grace)
@@ -27,20 +27,25 @@ local function drop(hash, schedule, grace)
   table.sort(at, function(a, b) return tonumber(a) < tonumber(b) end)
   local clock = call('TIME')
   local cutoff, low, open = clock[1] * 1000 - tonumber(grace), nil, 0
+  local oldLow, hold, pruned = unpack(call('HMGET', hash, 'low', 'hold', 'pruned'))
+  cutoff = math.min(cutoff, heldTicks(hold, clock[1] * 1000) or cutoff)
+  local failures = {}
   local results = schedule and lastResults(hash, at, #at, -1) or {}
   for i = #at - keep, 1, -1 do
     local t = at[i]
     if not results[t] and (tonumber(t) < cutoff or #at - i >= 512) then
-      if open < 4 and isOpen(hash, t) then
+      local stored = call('HMGET', hash, 't' .. t, 'e' .. t)
+      if open < 4 and isOpen(hash, t, stored) then
         open = open + 1
       else
         call('HDEL', hash, 't' .. t, 'e' .. t, 'r' .. t)
+        failures[#failures + 1] = failureOf(t, stored, at[i - 1] or oldLow)
         low = low or t
       end
     end
   end
-  local oldLow = call('HGET', hash, 'low')
   if low and (not oldLow or tonumber(oldLow) < tonumber(low)) then
     call('HSET', hash, 'low', low)
   end
+  if #failures > 0 then call('HSET', hash, 'pruned', addFailures(pruned, failures)) end
 end

@@ -129,6 +129,7 @@ type Job struct {
 
 	Conflict ScheduleConflict
 	Former   []FormerSchedule // newest first
+	Pruned   []PrunedSpan
 }
 
 // jobHeadTexts is how many strings ticks.lua returns for every job. Groups of three follow them.
@@ -183,6 +184,10 @@ func parseJob(now time.Duration, texts []string) (job Job, err error) {
 		}
 		if n := len(job.Ticks); texts[i] == "retry" && n > 0 {
 			job.Ticks[n-1].Retry = new(parseRetry(texts[i+1]))
+			continue
+		}
+		if texts[i] == "pruned" {
+			job.Pruned = parsePruned(texts[i+1])
 			continue
 		}
 		if texts[i] == "conflict" {

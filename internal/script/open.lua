@@ -1,8 +1,9 @@
 -- This fragment is prepended to the scripts that interpret tick records and run results.
 --
 -- isOpen reports whether a tick is committed with the promise of a result, and has no result yet.
-local function isOpen(hash, t)
-  local stored = redis.call('HMGET', hash, 't' .. t, 'e' .. t)
+-- stored holds its record and its result, if the caller has read them.
+local function isOpen(hash, t, stored)
+  stored = stored or redis.call('HMGET', hash, 't' .. t, 'e' .. t)
   if stored[2] then return string.find(stored[2], '^%d+ %d+ try ') end
   return string.find(stored[1], '^%d+ once ') or string.find(stored[1], '^%d+ try ')
 end

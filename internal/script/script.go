@@ -115,9 +115,9 @@ var (
 		maxTTLText+nodeText+acquireText+marksText+offsetsText+claimText,
 		shape{keys: 4, args: 12, ownKeys: 2, ownArgs: 2}))
 	Commit = needsKey(newScriptWithMany("commit",
-		openText+dropText+marksText+offsetsText+commitText,
+		openText+prunedText+dropText+marksText+offsetsText+commitText,
 		shape{keys: 3, args: 8, ownKeys: 2, ownArgs: 2}))
-	Ticks   = timed(newScript("ticks", openText+marksText+ticksText, 5))
+	Ticks   = timed(newScript("ticks", openText+prunedText+marksText+ticksText, 5))
 	Jobs    = timed(newScript("jobs", jobsText, 1))
 	Confirm = needsKey(timed(newScript("confirm", confirmText, 2)))
 )

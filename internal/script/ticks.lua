@@ -4,7 +4,7 @@
 --       4 hash with the run lock's fencing counter  5 the control hash
 -- ARGV  1 how many of the newest ticks to return
 --       2 which other ticks to return: their scheduled times in ms, separated by spaces; or 'open'
---         for all unfinished ticks; or 'results' for those and the job's lastResults
+--         for all unfinished ticks; or 'results' for those, the job's lastResults and held ticks
 --       3 the job's name
 --
 -- Reply: "+", the node's time as seconds and microseconds, and then strings. A string can contain
@@ -21,6 +21,8 @@
 --   - if ticks wait for a catch-up run: 'waiting', that field (see waiting.lua) and '';
 --   - if the job has former schedules, or the node has restarted with data: 'past', the field former
 --     (see former.lua), and how far back the node's data of the job goes, us;
+--   - with 'results', if ticks that did not succeed were pruned or are left out: 'pruned', their
+--     counts (see pruned.lua) and '';
 --   - for each stored tick: its scheduled time in ms, its tick record and its run result. If the
 --     tick has the field r<time> (see retry.lua), 'retry', that field and '' follow.
 --
@@ -34,12 +36,14 @@ local call = redis.call
 local time = call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
 local since, kept, evicts = unpack(call('HMGET', KEYS[3], 'since', 'kept', 'evicts'))
-local wanted, open = tonumber(ARGV[1]), ARGV[2] == 'open' or ARGV[2] == 'results'
+local forStatus = ARGV[2] == 'results'
+local wanted, open = tonumber(ARGV[1]), ARGV[2] == 'open' or forStatus
 local maxReply = 384 * 1024 -- MaxReadReply
 local fieldsRead = 0
 
--- selectTicks returns the scheduled times of the requested ticks.
-local function selectTicks(hash)
+-- selectTicks returns the scheduled times of the requested ticks. With 'results' it also returns
+-- the field pruned, including the ticks that it leaves out.
+local function selectTicks(hash, hold, pruned)
   local at, fields = {}, wanted > 0 and call('HKEYS', hash) or {}
   fieldsRead = fieldsRead + #fields
   for _, name in ipairs(fields) do
@@ -50,17 +54,25 @@ local function selectTicks(hash)
     end
   end
   table.sort(at, function(a, b) return at[a] > at[b] end)
-  local results = ARGV[2] == 'results' and #at > wanted and lastResults(hash, at, 1, 1) or {}
+  local results = forStatus and #at > wanted and lastResults(hash, at, 1, 1) or {}
+  local first, last = heldTicks(forStatus and hold, now)
+  local failures, previous = {}, nil
   for i = #at, wanted + 1, -1 do
-    if not (results[at[i]] or open and isOpen(hash, at[i])) then
-      at[at[i]] = nil
+    local t = at[i]
+    local stored = open and call('HMGET', hash, 't' .. t, 'e' .. t)
+    local held = first and first <= at[t] and at[t] <= last
+    if not (results[t] or held or open and isOpen(hash, t, stored)) then
+      local failure = forStatus and failureOf(t, stored, previous)
+      if failure then table.insert(failures, 1, failure) end
+      at[t] = nil
       table.remove(at, i)
     end
+    previous = t
   end
   for t in string.gmatch(ARGV[2], '%d+') do
     if not at[t] then at[#at + 1] = t end
   end
-  return at
+  return at, #failures > 0 and addFailures(pruned, failures) or forStatus and pruned
 end
 
 -- readJob returns the strings of one job.
@@ -71,7 +83,7 @@ local function readJob(runLock, hash, counter, name)
     texts[#texts + 1] = text or ''
   end
   local job = call('HMGET', hash, 'plan', 'low', 'started', 'conflict', 'zones', 'waiting',
-    'gone', 'former')
+    'gone', 'former', 'hold', 'pruned')
   local gone = since and (job[7] or goneUpTo(readMark(hash), job[1]))
   add(since and gone * 1000 > tonumber(since) and gone .. '000' or since)
   local holder = call('GET', runLock)
@@ -117,7 +129,13 @@ local function readJob(runLock, hash, counter, name)
     add(since and kept
       and string.format('%.0f', math.max(tonumber(kept), tonumber(evicts or 0), gone * 1000)))
   end
-  for _, t in ipairs(selectTicks(hash)) do
+  local selected, pruned = selectTicks(hash, job[#job - 1], job[#job])
+  if pruned then
+    add('pruned')
+    add(pruned)
+    add('')
+  end
+  for _, t in ipairs(selected) do
     local tick = call('HMGET', hash, 't' .. t, 'e' .. t, 'r' .. t)
     if tick[1] or tick[2] then
       add(t)

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"io"
 	"net/http"
@@ -40,12 +41,16 @@ const (
 type command struct {
 	action, job string
 	reason      string    // for pause
+	key         string    // for run: names the confirmation; a script may leave it empty
 	at          time.Time // for rerun and skip
 }
 
 // parseCommand reads a command from a form, or from the query of a confirmation page.
 func parseCommand(job string, form url.Values) (command, error) {
 	c := command{action: form.Get("do"), job: job, reason: form.Get("reason")}
+	if c.key = form.Get("key"); len(c.key) > maxKeySize {
+		return c, errors.New("key: use at most 64 bytes")
+	}
 	if !slices.Contains(actions, c.action) {
 		return c, errors.New("do: use one of " + strings.Join(actions, ", "))
 	}
@@ -99,6 +104,7 @@ func (p *page) serveConfirmation(w http.ResponseWriter, r *http.Request, v view,
 		p.refuse(w, r, code, c, err)
 		return
 	}
+	c.key = rand.Text()
 	render(w, r, http.StatusOK, "dialog.html", v.confirmation(j, c))
 }
 
@@ -154,6 +160,9 @@ func (c *cache) execute(ctx context.Context, cmd command) (at time.Time, err err
 	var tick schedule.Tick
 	switch cmd.action {
 	case actionRun:
+		if cmd.key != "" {
+			return c.confirmed.trigger(client, cmd.job, cmd.key)
+		}
 		tick, err = schedule.Trigger(ctx, client, cmd.job)
 	case actionRerun:
 		tick, err = schedule.Rerun(ctx, client, cmd.job, cmd.at)

@@ -3,9 +3,15 @@ package status
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"maps"
+	"slices"
 	"sync"
+	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/bulk"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -16,8 +22,34 @@ type batch struct {
 	ctx   context.Context // ends when the batch is stopped or finished
 	stop  context.CancelFunc
 
-	// notStarted maps a tickKey to an error. The nodes have the results of the other ticks.
-	notStarted sync.Map
+	*account // shared with earlier batches of the incident
+}
+
+// isActive reports whether b may start further runs. b may be nil.
+func (b *batch) isActive() bool { return b != nil && b.ctx.Err() == nil }
+
+// run reruns the ticks, and logs each that did not succeed.
+func (b *batch) run(client *redlock.Client, log *slog.Logger) {
+	defer b.stop()
+	succeeded := 0
+	bulk.Rerun(b.ctx, client, b.ticks, bulk.Parallel, func(r bulk.Result) {
+		if b.record(r); r.Outcome == bulk.Done {
+			succeeded++
+		} else if r.NeedsAttention() {
+			log.Warn("status: the rerun of an incident left a tick undone; check whether its work is"+
+				" still needed", "job", safetext.Text(r.Job), "at", r.At, "outcome", string(r.Outcome),
+				"error", safetext.ShortError(r.Reason))
+		}
+	})
+	log.Info("status: the rerun of an incident has ended", "ticks", len(b.ticks),
+		"succeeded", succeeded)
+}
+
+// An account holds the result of each tick of a batch, because the jobs' histories move on.
+type account struct {
+	mu      sync.Mutex              // guards the fields below
+	results map[tickKey]bulk.Result // without an Outcome while the tick is pending
+	updated time.Time
 }
 
 type tickKey struct {
@@ -25,46 +57,64 @@ type tickKey struct {
 	at  int64
 }
 
-// isActive reports whether b may start further runs. b may be nil.
-func (b *batch) isActive() bool { return b != nil && b.ctx.Err() == nil }
-
-// overlaps reports whether b may have ticks of s. An incident shrinks while its ticks are rerun.
-func (b *batch) overlaps(s bulk.Selection) bool {
-	return b != nil && b.Status == s.Status && !b.From.After(s.To) && !s.From.After(b.To)
+func (a *account) record(r bulk.Result) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.results[tickKey{r.Job, r.At.UnixMilli()}], a.updated = r, time.Now()
 }
 
-// failure returns why b could not start the rerun of a tick, or nil. b may be nil.
-func (b *batch) failure(t jobTick) error {
-	if b == nil {
-		return nil
+// read returns a copy of the results, and the age of the newest.
+func (a *account) read() (map[tickKey]bulk.Result, time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return maps.Clone(a.results), time.Since(a.updated)
+}
+
+// batches holds a replica's latest batch for each of a few incidents.
+type batches struct {
+	mu     sync.Mutex
+	latest []*batch // newest first; replaced, never modified
+}
+
+func (all *batches) list() []*batch {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return all.latest
+}
+
+// find returns the newest batch that may have ticks of s, or nil. An incident shrinks while its
+// ticks are rerun.
+func (all *batches) find(s bulk.Selection) *batch {
+	for _, b := range all.list() {
+		if b.Overlaps(s) {
+			return b
+		}
 	}
-	stored, _ := b.notStarted.Load(tickKey{t.job.Name, t.At.UnixMilli()})
-	err, _ := stored.(error)
-	return err
+	return nil
 }
 
-// startBatch reruns ticks in the background. A replica works on one batch at a time. A repeated
-// request, as from a double click, changes nothing.
-func (c *cache) startBatch(s bulk.Selection, ticks []bulk.Tick) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if old := c.batch.Load(); old.isActive() {
-		if old.Selection == s {
+// start reruns ticks in the background. A replica works on one batch at a time. A repeated request,
+// as from a double click, changes nothing.
+func (all *batches) start(on bridge.Scheduler, s bulk.Selection, ticks []bulk.Tick) error {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if len(all.latest) > 0 && all.latest[0].isActive() {
+		if b := all.latest[0]; b.Overlaps(s) && b.Covers(s.From) && b.Covers(s.To) {
 			return nil
 		}
 		return errors.New("this replica is rerunning other ticks; wait for them, or stop them")
 	}
-	b := &batch{Selection: s, ticks: ticks}
+	b := &batch{Selection: s, ticks: ticks, account: &account{results: map[tickKey]bulk.Result{}}}
+	others := slices.Clone(all.latest)
+	if i := slices.IndexFunc(others, func(old *batch) bool { return old.Overlaps(s) }); i >= 0 {
+		b.Selection, b.account = s.Union(others[i].Selection), others[i].account
+		others = slices.Delete(others, i, i+1)
+	}
+	for _, t := range ticks {
+		b.record(bulk.Result{Tick: t})
+	}
 	b.ctx, b.stop = context.WithCancel(context.Background())
-	c.batch.Store(b)
-	go func() {
-		defer b.stop()
-		bulk.Rerun(b.ctx, c.Client.(*redlock.Client), ticks, bulk.Parallel,
-			func(t bulk.Tick, outcome bulk.Outcome, err error) {
-				if outcome == bulk.NotStarted || outcome == bulk.Unknown {
-					b.notStarted.Store(tickKey{t.Job, t.At.UnixMilli()}, err)
-				}
-			})
-	}()
+	all.latest = append([]*batch{b}, others[:min(len(others), maxIncidents-1)]...)
+	go b.run(on.Client.(*redlock.Client), on.Logger)
 	return nil
 }

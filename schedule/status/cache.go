@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
@@ -42,7 +41,8 @@ type cache struct {
 	othersRefresh refresher // all other jobs, for Page
 	probeRefresh  refresher // for Health
 
-	batch atomic.Pointer[batch] // the latest; replaced under mu
+	batches   batches
+	confirmed confirmedRuns
 
 	mu     sync.Mutex  // guards the fields below
 	checks []nodeCheck // one for each node

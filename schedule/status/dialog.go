@@ -47,7 +47,7 @@ type dialog struct {
 // A form confirms a command.
 type form struct {
 	URL, Action, Label string
-	At, Reason         string
+	At, Reason, Key    string
 	AsksReason         bool
 }
 
@@ -85,6 +85,7 @@ func (v view) usualConfirmation(j *job, c command) dialog {
 		ask("Run "+name+" once, now?", "Run it",
 			"One replica starts a manual run, even if the job is paused. The run appears in the history.",
 			"A manual run does not replace a tick. To repeat a tick with its scheduled time, rerun it.")
+		d.Form.Key = c.key
 	case actionPause:
 		ask("Pause "+name+"?", "Pause it",
 			"No replica starts a tick until you resume the job. A run in progress continues.",

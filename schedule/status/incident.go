@@ -21,18 +21,25 @@ const (
 )
 
 // incidentStatuses lists what an outage does to the ticks of many jobs at once.
-var incidentStatuses = []ledger.Status{ledger.StatusMissed, ledger.StatusLost}
+var incidentStatuses = []ledger.Status{ledger.StatusMissed, ledger.StatusLost,
+	ledger.StatusFailed}
 
-// An incident is a period in which several jobs missed ticks, or lost them.
+// An incident is a period in which several jobs missed ticks, lost them, or failed with one error.
 type incident struct {
 	bulk.Selection
 	ticks []jobTick
 }
 
+// A jobTick is a tick of a job, or the first tick of a span that has left the job's history.
 type jobTick struct {
 	job *job
 	ledger.TickStatus
+
+	pruned int       // the ticks of the span; 0 for a single recorded tick
+	last   time.Time // of the span
 }
+
+func (t jobTick) count() int { return max(t.pruned, 1) }
 
 // isIncidentTick reports whether a tick has the status, and nothing has been done about it. A job
 // with WithExactlyOnce runs its ticks again by itself.
@@ -40,38 +47,86 @@ func (j *job) isIncidentTick(t ledger.TickStatus, status ledger.Status) bool {
 	return t.Status == status && bulk.IsEligible(t) && !t.Rerun && !j.ExactlyOnce && !j.isErased(t)
 }
 
-// streaks returns each job's consecutive ticks with a status, by their start. A streak is never
-// split, so a long outage is one incident also for hourly jobs.
-func (v *snapshot) streaks(status ledger.Status) (all []incident) {
-	for _, j := range v.jobs {
-		inStreak := false
-		for _, t := range j.Ticks {
-			counts := j.isIncidentTick(t, status)
-			if counts && !inStreak {
-				all = append(all, incident{Selection: bulk.Selection{Status: status, To: t.At}})
-			}
-			if inStreak = counts; counts {
-				last := &all[len(all)-1]
-				last.From, last.ticks = t.At, append(last.ticks, jobTick{j, t})
-			}
+// incidentSpans returns the job's pruned spans that can belong to an incident.
+func (j *job) incidentSpans() []ledger.PrunedSpan {
+	if j.ExactlyOnce {
+		return nil
+	}
+	return j.Pruned
+}
+
+func (j *job) spanTick(p ledger.PrunedSpan) jobTick {
+	return jobTick{j, p.TickStatus, p.Count, p.Last}
+}
+
+// prunedTicks returns the job's pruned spans that have ticks of a selection.
+func (j *job) prunedTicks(s bulk.Selection) (all []jobTick) {
+	for _, p := range j.incidentSpans() {
+		if s.HasPruned(p) {
+			all = append(all, j.spanTick(p))
 		}
 	}
-	slices.SortFunc(all, func(a, b incident) int { return a.From.Compare(b.From) })
 	return all
 }
 
-// incidents returns the incidents that the list of jobs shows, newest first.
+// streaks returns the job's consecutive ticks with one status and one error. A streak is never
+// split, so a long outage is one incident also for hourly jobs.
+func (j *job) streaks() (all []incident) {
+	open := -1 // the streak that the next tick may continue
+	for _, p := range j.incidentSpans() {
+		if p.Status == ledger.StatusFailed && p.Err == "" { // the errors differed
+			continue
+		}
+		if p.Covers(j.PrunedUpTo) {
+			open = len(all)
+		}
+		all = append(all, newIncident(j.spanTick(p), p.Last))
+	}
+	for _, t := range slices.Backward(j.Ticks) {
+		if !slices.Contains(incidentStatuses, t.Status) || !j.isIncidentTick(t, t.Status) {
+			if t.At.After(j.PrunedUpTo) { // the nodes keep the last success, however old
+				open = -1
+			}
+			continue
+		}
+		next := newIncident(jobTick{job: j, TickStatus: t}, t.At)
+		if open >= 0 && all[open].isLike(next) {
+			all[open].add(next)
+		} else {
+			open, all = len(all), append(all, next)
+		}
+	}
+	return all
+}
+
+func newIncident(t jobTick, last time.Time) incident {
+	s := bulk.Selection{Status: t.Status, ErrorID: bulk.ErrorID(t.TickStatus), From: t.At, To: last}
+	return incident{s, []jobTick{t}}
+}
+
+func (in incident) isLike(o incident) bool {
+	return in.Status == o.Status && in.ErrorID == o.ErrorID
+}
+
+func (in *incident) add(o incident) {
+	in.Selection, in.ticks = in.Union(o.Selection), append(in.ticks, o.ticks...)
+}
+
+// incidents returns the incidents that the list of jobs shows: the newest, and failures last.
 func (v *snapshot) incidents() (all []incident) {
-	for _, status := range incidentStatuses {
-		for i, s := range v.streaks(status) {
-			if i == 0 || s.From.Sub(all[len(all)-1].To) > incidentGap {
-				all = append(all, s)
-				continue
-			}
-			last := &all[len(all)-1]
-			if last.ticks = append(last.ticks, s.ticks...); s.To.After(last.To) {
-				last.To = s.To
-			}
+	var streaks []incident
+	for _, j := range v.jobs {
+		streaks = append(streaks, j.streaks()...)
+	}
+	slices.SortStableFunc(streaks, func(a, b incident) int {
+		return cmp.Or(cmp.Compare(a.Status, b.Status), strings.Compare(a.ErrorID, b.ErrorID),
+			a.From.Compare(b.From))
+	})
+	for _, s := range streaks {
+		if i := len(all) - 1; i >= 0 && all[i].isLike(s) && s.From.Sub(all[i].To) <= incidentGap {
+			all[i].add(s)
+		} else {
+			all = append(all, s)
 		}
 	}
 	all = slices.DeleteFunc(all, func(in incident) bool {
@@ -80,7 +135,9 @@ func (v *snapshot) incidents() (all []incident) {
 				return slices.ContainsFunc(t.job.failures(), in.Has)
 			})
 	})
-	slices.SortStableFunc(all, func(a, b incident) int { return b.To.Compare(a.To) })
+	slices.SortStableFunc(all, func(a, b incident) int {
+		return cmp.Or(len(a.ErrorID)-len(b.ErrorID), b.To.Compare(a.To))
+	})
 	return all[:min(len(all), maxIncidents)]
 }
 
@@ -97,18 +154,51 @@ func (in incident) jobs() int {
 func (j *job) isExplainedBy(incidents []incident) bool {
 	return !slices.ContainsFunc(j.failures(), func(t ledger.TickStatus) bool {
 		return !slices.ContainsFunc(incidents, func(in incident) bool {
-			return in.Covers(t.At) && j.isIncidentTick(t, in.Status)
+			return in.Has(t) && j.isIncidentTick(t, in.Status)
 		})
 	})
 }
 
-// describeIncident says what happened and, as far as that is recorded, why.
+// describeIncident says what happened, why, and what is no longer known.
 func (v view) describeIncident(in incident) *message {
+	ticks, pruned := 0, 0
+	for _, t := range in.ticks {
+		ticks, pruned = ticks+t.count(), pruned+t.pruned
+	}
+	verb, why := in.Status.String(), v.describeCauses(in)
+	if in.Status == ledger.StatusFailed {
+		verb = "failed in"
+	}
+	m := &message{State: statusNames[in.Status], URL: incidentURL(in.Selection), Why: why,
+		What: fmt.Sprintf("%s %s %s %s", count(in.jobs(), "job"), verb, count(ticks, "tick"),
+			v.period(in.Selection))}
+	if pruned > 0 {
+		m.What += ". " + countWithVerb(pruned, "tick") + " no longer recorded, and cannot be rerun"
+	} else if slices.ContainsFunc(in.ticks, jobTick.followsPrunedTicks) {
+		m.What += ". Earlier ticks are no longer recorded"
+	}
+	return m
+}
+
+// followsPrunedTicks reports whether the tick before t has left the history. If a replica of an
+// earlier version has pruned it, no span shows whether it succeeded.
+func (t jobTick) followsPrunedTicks() bool {
+	upTo := t.job.PrunedUpTo
+	return upTo.UnixMilli() > 0 && !slices.ContainsFunc(t.job.Ticks, func(o ledger.TickStatus) bool {
+		return o.At.After(upTo) && o.At.Before(t.At)
+	})
+}
+
+// describeCauses lists the recorded causes of an incident, the most frequent first.
+func (v view) describeCauses(in incident) string {
 	counts := make(map[string]int)
 	for _, t := range in.ticks {
-		if in.Status == ledger.StatusMissed {
-			counts[describeCause(t.Cause)]++
-		} else {
+		switch {
+		case in.Status == ledger.StatusMissed:
+			counts[describeCause(t.Cause)] += t.count()
+		case in.ErrorID != "":
+			return v.explain(t.job, t.TickStatus)
+		case in.Status == ledger.StatusLost && t.pruned == 0:
 			counts[v.explain(t.job, t.TickStatus)]++
 		}
 	}
@@ -120,9 +210,7 @@ func (v view) describeIncident(in incident) *message {
 			causes[i] = count(counts[cause], "tick") + ": " + cause
 		}
 	}
-	return &message{State: statusNames[in.Status], URL: incidentURL(in.Selection),
-		What: fmt.Sprintf("%s %v %s %s", count(in.jobs(), "job"), in.Status,
-			count(len(in.ticks), "tick"), v.period(in.Selection)), Why: strings.Join(causes, " ")}
+	return strings.Join(causes, " ")
 }
 
 func describeCause(c ledger.Cause) string {
@@ -143,6 +231,7 @@ func (v view) addProblems(x *index) map[*job]bool {
 	for _, in := range incidents {
 		x.Incidents = append(x.Incidents, v.describeIncident(in))
 	}
+	x.Incidents = append(x.Incidents, v.batchMessages()...)
 	unhealthy := make(map[*job]bool)
 	var erased []*message
 	for _, j := range v.jobs {

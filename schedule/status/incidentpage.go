@@ -1,9 +1,9 @@
 package status
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -12,18 +12,18 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bulk"
 	"github.com/quorumlock/quorumlock/internal/ledger"
-	"github.com/quorumlock/quorumlock/internal/safetext"
 )
-
-// maxIncidentRows is how many ticks the page of an incident lists.
-const maxIncidentRows = 200
 
 // actionStop ends a batch. The allow functions are asked about actionRerun instead.
 const actionStop = "stop"
 
 func incidentURL(s bulk.Selection) string {
 	format := func(t time.Time) string { return url.QueryEscape(t.UTC().Format(time.RFC3339Nano)) }
-	return fmt.Sprintf("?ticks=%v&from=%s&to=%s", s.Status, format(s.From), format(s.To))
+	address := fmt.Sprintf("?ticks=%v&from=%s&to=%s", s.Status, format(s.From), format(s.To))
+	if s.ErrorID != "" {
+		address += "&error=" + url.QueryEscape(s.ErrorID)
+	}
+	return address
 }
 
 // parseSelection is the inverse of incidentURL.
@@ -36,18 +36,18 @@ func parseSelection(query url.Values) (bulk.Selection, error) {
 	}
 	for _, status := range incidentStatuses {
 		if status.String() == query.Get("ticks") {
-			return bulk.Selection{Status: status, From: from.UTC(), To: to.UTC()}, nil
+			return bulk.Selection{Status: status, From: from.UTC(), To: to.UTC(),
+				ErrorID: query.Get("error")}, nil
 		}
 	}
-	return bulk.Selection{}, errors.New("ticks: use missed or lost")
+	return bulk.Selection{}, errors.New("ticks: use missed, lost or failed")
 }
 
 // An incidentView is an incident as one visitor sees it.
 type incidentView struct {
 	view
 	incident incident
-	reruns   []jobTick // of the ticks in the period
-	batch    *batch    // this replica's latest, if it is for this incident
+	batch    *batch // this replica's latest, if it is for this incident
 	may      func(job string) bool
 }
 
@@ -61,19 +61,14 @@ func (p *page) incidentView(r *http.Request, s bulk.Selection) incidentView {
 		}
 		return allowed[job]
 	}
-	if b := p.cache.batch.Load(); b.overlaps(s) {
-		v.batch = b
-	}
+	v.batch = p.cache.batches.find(s)
 	for _, j := range v.jobs {
 		for _, t := range j.Ticks {
-			switch {
-			case !s.Covers(t.At):
-			case t.Rerun:
-				v.reruns = append(v.reruns, jobTick{j, t})
-			case j.isIncidentTick(t, s.Status):
-				v.incident.ticks = append(v.incident.ticks, jobTick{j, t})
+			if s.Has(t) && j.isIncidentTick(t, s.Status) {
+				v.incident.ticks = append(v.incident.ticks, jobTick{job: j, TickStatus: t})
 			}
 		}
+		v.incident.ticks = append(v.incident.ticks, j.prunedTicks(s)...)
 	}
 	return v
 }
@@ -98,10 +93,38 @@ func (p *page) serveIncident(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// obstacle returns why the visitor's rerun would leave out a tick, or "".
+func (v incidentView) obstacle(t jobTick) string {
+	switch {
+	case t.pruned > 0:
+		return bulk.ErrPruned.Error()
+	case bulk.HasMoved(t.job.JobHistory, t.At):
+		return bulk.ErrMoved.Error()
+	case t.job.isPaused():
+		return "the job is paused"
+	case !v.may(t.job.Name):
+		return "you may not rerun this job"
+	}
+	return ""
+}
+
+// leftOut returns a sentence for each obstacle, with the number of its ticks.
+func (v incidentView) leftOut() (sentences []string) {
+	counts := make(map[string]int)
+	for _, t := range v.incident.ticks {
+		counts[v.obstacle(t)] += t.count()
+	}
+	delete(counts, "")
+	for _, why := range slices.Sorted(maps.Keys(counts)) {
+		sentences = append(sentences, countWithVerb(counts[why], "tick")+" left out: "+why+".")
+	}
+	return sentences
+}
+
 // rerunnable returns the ticks that the visitor's rerun would cover.
 func (v incidentView) rerunnable() (ticks []bulk.Tick) {
 	for _, t := range v.incident.ticks {
-		if !t.job.isPaused() && v.may(t.job.Name) {
+		if v.obstacle(t) == "" {
 			ticks = append(ticks, bulk.Tick{Job: t.job.Name, TickStatus: t.TickStatus})
 		}
 	}
@@ -128,9 +151,9 @@ func (v incidentView) act(action string) (int, error) {
 	case v.stale:
 		return http.StatusServiceUnavailable, errors.New("the history cannot be read; check the nodes")
 	case len(ticks) > 0:
-		return http.StatusConflict, v.cache.startBatch(v.incident.Selection, ticks)
-	case len(v.incident.ticks) > 0:
-		return http.StatusForbidden, errors.New("these jobs are paused, or you may not rerun them")
+		return http.StatusConflict, v.cache.batches.start(v.cache.Scheduler, v.incident.Selection, ticks)
+	case len(v.incident.ticks) > 0 && (v.batch == nil || !v.mayStop()): // else a repeated request
+		return http.StatusForbidden, errors.New(strings.Join(v.leftOut(), " "))
 	}
 	return 0, nil
 }
@@ -141,6 +164,7 @@ func (v incidentView) question() dialog {
 	d := v.dialog("", "There is no tick that you can rerun")
 	d.Back = button{"The ticks", incidentURL(v.incident.Selection)}
 	if n == 0 {
+		d.Effects = v.leftOut()
 		return d
 	}
 	d.Heading, d.Facts = "Rerun "+count(n, "tick")+"?", []*message{v.describeIncident(v.incident)}
@@ -148,111 +172,15 @@ func (v incidentView) question() dialog {
 		d.Facts = append(d.Facts, failure)
 	}
 	d.Effects = []string{fmt.Sprintf("Each tick runs once, with its scheduled time. %d jobs run at"+
-		" a time, oldest tick first.", bulk.Parallel),
+		" a time, oldest tick first, between their scheduled runs.", bulk.Parallel),
 		"You can close the page. If this replica stops, rerun the remaining ticks on another."}
-	if left := len(v.incident.ticks) - n; left > 0 {
-		d.Effects = append(d.Effects, countWithVerb(left, "tick")+
-			" left out: the job is paused, or you may not rerun it.")
+	d.Effects = append(d.Effects, v.leftOut()...)
+	if v.incident.Status == ledger.StatusFailed {
+		d.Effects = append(d.Effects, "Work that a failed run has partly done is repeated.")
 	}
 	if v.incident.Status == ledger.StatusLost {
 		d.Effects = append(d.Effects, "A lost tick may have run fully or partly. That work is repeated.")
 	}
 	d.Form = &form{URL: d.Back.URL, Action: actionRerun, Label: "Rerun them"}
 	return d
-}
-
-// An incidentReport is the template data for the page of an incident.
-type incidentReport struct {
-	layout
-	Facts   []*message
-	Rerun   *button
-	StopURL string
-	Rows    []incidentRow
-	More    int // rows that are not listed
-}
-
-type incidentRow struct {
-	*message
-	Due   string
-	stage stage
-}
-
-// A stage is how far the rerun of a tick has come. The page lists the ticks in this order.
-type stage int
-
-const (
-	stageFailed stage = iota
-	stageRefused
-	stageRunning
-	stageLeft
-	stageDone
-)
-
-var stageNames = [...]string{"failed", "could not start", "unfinished", "not rerun", "succeeded"}
-
-// report builds the page of the incident. All replicas show the results, which the nodes store.
-func (v incidentView) report() (x incidentReport) {
-	s := v.incident.Selection
-	var counts [len(stageNames)]int
-	for _, t := range slices.Concat(v.incident.ticks, v.reruns) {
-		row := v.incidentRow(t)
-		x.Rows = append(x.Rows, row)
-		counts[row.stage]++
-	}
-	x.layout = v.layout(capitalize(s.Status.String())+" ticks "+v.period(s),
-		counts[stageDone] < len(x.Rows))
-	if len(v.incident.ticks) > 0 {
-		x.Facts = append(x.Facts, v.describeIncident(v.incident))
-	}
-	if counts[stageLeft] < len(x.Rows) || v.batch.isActive() {
-		x.Facts = append(x.Facts, v.progress(counts[:]))
-	}
-	if n := len(v.rerunnable()); n > 0 && !v.batch.isActive() {
-		x.Rerun = &button{"Rerun " + count(n, "tick"), incidentURL(s) + "&do=" + actionRerun}
-	} else if v.batch.isActive() && v.mayStop() {
-		x.StopURL = incidentURL(s)
-	}
-	slices.SortStableFunc(x.Rows, func(a, b incidentRow) int { return cmp.Compare(a.stage, b.stage) })
-	x.More = max(len(x.Rows)-maxIncidentRows, 0)
-	x.Rows = x.Rows[:len(x.Rows)-x.More]
-	return x
-}
-
-// progress describes how many ticks are in each stage.
-func (v incidentView) progress(counts []int) *message {
-	var parts []string
-	for i, n := range counts {
-		if n > 0 {
-			parts = append(parts, fmt.Sprint(n, " ", stageNames[i]))
-		}
-	}
-	m := &message{State: "ran", What: "Reruns: " + strings.Join(parts, ", ")}
-	if v.batch.isActive() {
-		m.State, m.Why = "running", "This replica is working through the ticks."
-	} else if counts[stageFailed]+counts[stageRefused] > 0 {
-		m.State = "failed"
-	}
-	return m
-}
-
-func (v incidentView) incidentRow(t jobTick) incidentRow {
-	row := incidentRow{Due: v.formatTime(t.At), stage: stageLeft,
-		message: &message{State: stateOf(t.TickStatus), What: statusLabel(t.TickStatus)}}
-	switch err := v.batch.failure(t); {
-	case t.Rerun:
-		row.message, row.stage = v.describeRun(t.job, "The rerun", t.TickStatus), stageRunning
-		if t.Status == ledger.StatusDone {
-			row.stage = stageDone
-		} else if isRerunnable(t.TickStatus) {
-			row.stage = stageFailed
-		}
-	case err != nil:
-		row.stage, row.Why = stageRefused, "Not rerun: "+excerpt(err.Error())
-	case t.job.isPaused():
-		row.Why = "The job is paused."
-	case v.allowControl != nil && !v.may(t.job.Name):
-		row.Why = "You may not rerun this job."
-	}
-	row.Name, row.URL = safetext.Text(t.job.Name), v.jobURL(t.job.Name)
-	return row
 }

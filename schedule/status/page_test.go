@@ -171,7 +171,7 @@ func TestProblemsBeyondTheLimitAreListedByName(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		a := f.replica("web-1")
 		for i := range 8 {
-			a.add(fmt.Sprint("job-", i), minutely, takes(0, errors.New("broken")))
+			a.add(fmt.Sprint("job-", i), minutely, takes(0, fmt.Errorf("error %d", i)))
 		}
 		a.Start()
 		f.until("00:01:10")

@@ -61,6 +61,7 @@ func Run(t *testing.T, open func(t *testing.T) Subject) {
 		{"tick", tickCases},
 		{"history", historyCases},
 		{"conflict", conflictCases},
+		{"pruned", prunedCases},
 		{"job list", jobListCases},
 		{"node lists", nodeListCases},
 		{"roster", rosterCases},

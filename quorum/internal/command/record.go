@@ -36,6 +36,16 @@ func (b *Builder) Announce(
 	return b.jobWrite(script.Announce, b.jobList(), job, mode, by, schedule.String(), listAs, p.Started)
 }
 
+// Hold returns the command that keeps a job's ticks from being pruned. All times are in ms.
+func (b *Builder) Hold(job string, first, last, ttl int64) *redisnode.Command {
+	return b.jobWrite(script.Hold, new(redisnode.Common), job, first, last, ttl)
+}
+
+// Unrecorded returns the command that counts ticks without a record.
+func (b *Builder) Unrecorded(job string, s script.PrunedSpan, interval int64) *redisnode.Command {
+	return b.jobWrite(script.Unrecorded, new(redisnode.Common), job, s.String(), interval)
+}
+
 // Waiting returns the command that replaces the list of a job's waiting ticks.
 func (b *Builder) Waiting(job, ticks string) *redisnode.Command {
 	return b.jobWrite(script.Waiting, new(redisnode.Common), job, ticks)

@@ -68,6 +68,21 @@ func (s *Store) Announce(a Announcement) (sent <-chan struct{}) {
 	return s.submit(w)
 }
 
+// HoldTicks keeps a job's ticks from first to last in its history for ttl. It is sent as
+// WriteResult sends a result.
+func (s *Store) HoldTicks(
+	job string, first, last time.Time, ttl time.Duration,
+) (sent <-chan struct{}) {
+	return s.submit(&pendingWrite{
+		command: s.commands.Hold(job, first.UnixMilli(), last.UnixMilli(), ttl.Milliseconds())})
+}
+
+// WriteUnrecorded counts ticks that were closed without a record. interval is the time from the
+// last of them to the next tick. It does not block and reports no outcome.
+func (s *Store) WriteUnrecorded(job string, span script.PrunedSpan, interval time.Duration) {
+	s.submit(&pendingWrite{command: s.commands.Unrecorded(job, span, interval.Milliseconds())})
+}
+
 // WriteWaiting replaces the list of a job's missed ticks that wait for a catch-up run, and of its
 // ticks that wait for the previous run. It does not block and reports no outcome. The write is not
 // retried: the caller's next read shows a failure.

@@ -63,6 +63,40 @@ func TestRerunAllLeavesATickThatHasRunSinceItWasListed(t *testing.T) {
 	})
 }
 
+func TestRerunAllNamesTheTicksThatItLeavesOut(t *testing.T) {
+	withService(t, func(s *service) {
+		s.missTicks()
+		s.must(s.scheduler.Remove("sync"))
+		_, err := s.scheduler.Add("sync", gocron.CronJob("0 9 * * *", false),
+			func(context.Context, schedule.Tick) error { return nil })
+		s.must(err)
+		s.advance(30 * time.Minute)
+		s.call("rerun-all", "-since=1h").want(s.T, exitOK, "Ticks: 0.",
+			"report at 2000-01-01 00:02:00 UTC: not run: the history no longer",
+			"sync at 2000-01-01 00:02:00 UTC: not run: the job's schedule has changed")
+		s.wantJSON(exitOther, []string{"rerun-all", "-since=1h", "-yes"}, "ticks left out (2)",
+			`"outcome":"not_started"`, `"count":1`)
+	})
+}
+
+func TestRerunAllFindsItsFailedRerunsLater(t *testing.T) {
+	withService(t, func(s *service) {
+		_, err := s.scheduler.Add("sync", gocron.DurationJob(10*time.Second),
+			func(_ context.Context, t schedule.Tick) error {
+				if t.At.Minute() == 2 {
+					return errors.New("no route")
+				}
+				return nil
+			})
+		s.must(err)
+		s.advance(2 * time.Minute)
+		args := []string{"rerun-all", "-since=1h", "-status=failed", "-match=sync"}
+		s.call(append(args, "-yes")...).want(s.T, exitOther, "6 of 6 reruns did not succeed")
+		s.advance(18 * time.Minute) // more ticks than one read returns
+		s.call(args...).want(s.T, exitOK, "Ticks: 6.")
+	})
+}
+
 func TestInvalidFiltersAreRejected(t *testing.T) {
 	withService(t, func(s *service) {
 		for args, want := range map[string]string{

@@ -109,8 +109,22 @@ func (l *LateClaim) close(ctx context.Context, ticks []Tick, state string) bool 
 	closed, _ := c.Access.Engine.CloseTicks(ctx, closing, l.Voters())
 	if !closed {
 		c.Abandoned.add(l.out.Token, last)
+	} else if n := len(ticks) - ledger.MaxTicks; n > 0 && !closing.Paused && !closing.Skipped {
+		l.countUnrecorded(ticks[:n], state)
 	}
 	return closed
+}
+
+// countUnrecorded stores how many missed or lost ticks close did not send.
+func (l *LateClaim) countUnrecorded(ticks []Tick, state string) {
+	times := make([]int64, len(ticks))
+	for i, t := range ticks {
+		times[i] = t.ID()
+	}
+	interval := ticks[len(ticks)-1].Interval()
+	for _, span := range ledger.UnrecordedSpans(state, l.out.Token, times) {
+		l.claimer.Access.Engine.Jobs().WriteUnrecorded(l.claimer.Job, span, interval)
+	}
 }
 
 // Release releases the claim lock.

@@ -1,0 +1,107 @@
+package ledger
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// A PrunedSpan counts ticks that were missed, lost or failed when they left a job's history. They
+// cannot be rerun.
+type PrunedSpan struct {
+	// TickStatus describes the first tick. It has only At, Status, Cause and the first line of Err.
+	TickStatus
+	Last  time.Time
+	Count int
+}
+
+// Covers reports whether a scheduled time lies within the span.
+func (s PrunedSpan) Covers(at time.Time) bool { return !at.Before(s.At) && !at.After(s.Last) }
+
+var statusByKind = map[string]Status{script.StateMiss: StatusMissed,
+	script.OutcomeLost: StatusLost, script.OutcomeFail: StatusFailed}
+
+// prunedSpans returns the spans of the node with the median count, if a majority knows of such
+// ticks. A single node may have missed the report of some ticks, or their reruns. listed is the
+// merged history.
+func (m *merger) prunedSpans(listed []TickStatus, drop script.Control) []PrunedSpan {
+	var byNode [][]PrunedSpan
+	for _, n := range m.nodes {
+		if n.Job != nil && len(n.Pruned) > 0 {
+			byNode = append(byNode, n.prunedSpans(listed, drop))
+		}
+	}
+	if len(byNode) == 0 || len(byNode)+m.countAboutToPrune(listed) < vote.Majority(len(m.nodes)) {
+		return nil
+	}
+	slices.SortStableFunc(byNode, func(a, b []PrunedSpan) int { return total(a) - total(b) })
+	return byNode[len(byNode)/2]
+}
+
+// countAboutToPrune counts the nodes without spans that still have a missed, lost or failed tick
+// which the merged history no longer lists.
+func (m *merger) countAboutToPrune(listed []TickStatus) (nodes int) {
+	isUnlisted := func(t script.Tick) bool {
+		_, counts := statusByKind[cmp.Or(t.Result.Outcome, t.Record.State)]
+		return counts &&
+			!slices.ContainsFunc(listed, func(l TickStatus) bool { return l.At.UnixMilli() == t.At })
+	}
+	for _, n := range m.nodes {
+		if n.Job != nil && len(n.Pruned) == 0 && slices.ContainsFunc(n.Ticks, isUnlisted) {
+			nodes++
+		}
+	}
+	return nodes
+}
+
+func total(spans []PrunedSpan) (ticks int) {
+	for _, s := range spans {
+		ticks += s.Count
+	}
+	return ticks
+}
+
+// prunedSpans returns the node's spans, without the ticks that other nodes still have, and without
+// spans that an operator has dropped.
+func (n nodeHistory) prunedSpans(listed []TickStatus, drop script.Control) (spans []PrunedSpan) {
+	for _, stored := range n.Pruned {
+		s := PrunedSpan{TickStatus{At: timeOf(stored.First), Status: statusByKind[stored.Kind]},
+			timeOf(stored.Last), stored.Count}
+		if s.Status == StatusFailed {
+			s.Err = truncate(stored.Cause)
+		} else if cause, err := strconv.ParseUint(stored.Cause, 10, 8); err == nil {
+			s.Cause = Cause(cause)
+		}
+		for _, t := range listed {
+			if s.Covers(t.At) && n.ticks[t.At.UnixMilli()].At == 0 && (t.Status == s.Status || t.Rerun) {
+				s.Count--
+			}
+		}
+		dropped := s.Status == StatusMissed && drop.Since <= stored.First && stored.Last < drop.Until
+		if s.Count > 0 && !dropped {
+			spans = append(spans, s)
+		}
+	}
+	return spans
+}
+
+// UnrecordedSpans counts ticks that a claim closes without a record. kind is as in
+// script.PrunedSpan, and owner is the claim's token. The ticks are in ms, oldest first.
+func UnrecordedSpans(kind, owner string, ticks []int64) (spans []script.PrunedSpan) {
+	for _, at := range ticks {
+		cause := ""
+		if c := causeOf(owner, at); c != CauseUnknown && kind == script.StateMiss {
+			cause = strconv.Itoa(int(c))
+		}
+		if len(spans) == 0 || spans[len(spans)-1].Cause != cause {
+			spans = append(spans, script.PrunedSpan{Kind: kind, First: at, Cause: cause})
+		}
+		last := &spans[len(spans)-1]
+		last.Count, last.Last = last.Count+1, at
+	}
+	return spans
+}

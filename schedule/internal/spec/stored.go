@@ -1,0 +1,51 @@
+package spec
+
+import (
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+// A Stored is a schedule as a client without the job knows it: from its description on the nodes.
+type Stored struct {
+	Other
+	description string
+	former      []script.FormerSchedule
+}
+
+// NewStored returns the schedule with a description. former lists the job's earlier schedules.
+func NewStored(description string, former []script.FormerSchedule) Stored {
+	return Stored{Empty(time.UTC).Other(description), description, former}
+}
+
+// Next returns the first scheduled time later than after. It returns zero if the schedule has
+// ended, is a list of times, or has a shortened description.
+func (s Stored) Next(after time.Time) time.Time {
+	if next := s.spec().NextTimes(after, 1); len(next) > 0 && s.spec().Includes(next[0]) {
+		return next[0]
+	}
+	return time.Time{}
+}
+
+// Keeps reports whether the schedule is known to still have a past tick of the job, if only with
+// another offset.
+func (s Stored) Keeps(at time.Time) bool {
+	changed := false
+	for _, f := range s.former {
+		if f.Until < at.UnixMilli() || f.Description == s.description {
+			continue
+		}
+		changed = true
+		if s.has(at.Add(s.Offset - NewStored(f.Description, nil).Offset)) {
+			return true
+		}
+	}
+	return !changed || s.has(at)
+}
+
+// has reports whether the description shows a tick. That of a list names its first and last time.
+func (s Stored) has(at time.Time) bool {
+	calendar := boundsPattern.FindStringSubmatch(s.description)[1]
+	return s.spec().Has(at) || strings.Contains(calendar, at.Add(-s.Offset).UTC().Format(time.RFC3339))
+}

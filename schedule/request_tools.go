@@ -1,0 +1,52 @@
+package schedule
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+)
+
+// This file has the variants of Trigger and Rerun that the status page and the command use.
+
+// bulkReason marks a request that is part of a rerun of many ticks.
+const bulkReason = "bulk"
+
+// storedSchedule implements bridge.StoredSchedule.
+func storedSchedule(h ledger.JobHistory) bridge.Schedule {
+	return spec.NewStored(h.Schedule, h.Former)
+}
+
+// refusesBulkRerun reports whether req belongs to a rerun of many ticks, and is for a time from
+// which the one-time job has moved. The sender may not have known that yet.
+func (j *job) refusesBulkRerun(req script.Control) bool {
+	return req.Kind == script.ControlRerun && req.Reason == bulkReason && j.spec.IsOneTime() &&
+		!j.spec.Has(time.UnixMilli(req.At))
+}
+
+// triggerOnce implements bridge.TriggerOnce.
+func triggerOnce(ctx context.Context, client any, job, key string) (time.Time, error) {
+	var tick Tick
+	err := act(ctx, client.(*redlock.Client), "trigger", job, func(a *action) error {
+		nodes, errs, err := a.Engine.Jobs().ReadControls(ctx)
+		if err := a.ReadError(a.op, job, errs, err); err != nil {
+			return err
+		}
+		for _, req := range nodes.Newest() {
+			if req.Kind == script.ControlRun && req.Job == job && req.Reason == key {
+				tick.At = time.UnixMilli(req.At).UTC()
+				return nil
+			}
+		}
+		req := claim.NewManualRequest(job, a.now)
+		req.Reason = key
+		tick, err = a.request(ctx, req)
+		return err
+	})
+	return tick.At, err
+}

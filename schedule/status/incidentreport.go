@@ -1,0 +1,218 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bulk"
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/safetext"
+)
+
+// maxIncidentRows is how many ticks the page of an incident lists.
+const maxIncidentRows = 200
+
+// An incidentReport is the template data for the page of an incident.
+type incidentReport struct {
+	layout
+	Facts   []*message
+	Rerun   *button
+	StopURL string
+	Rows    []incidentRow
+	More    int // rows that are not listed
+}
+
+type incidentRow struct {
+	*message
+	Due string
+}
+
+// A stage is how far the rerun of a tick has come. The page lists the ticks in this order.
+type stage int
+
+const (
+	stageFailed stage = iota
+	stageRefused
+	stageUnknown
+	stageSkipped
+	stagePruned
+	stageRunning
+	stageLeft
+	stageTaken
+	stageDone
+)
+
+var stageNames = [...]string{"failed", "could not start", "without a known result", "",
+	"no longer recorded", "unfinished", "not rerun", "taken by another run", "succeeded"}
+
+var stageByOutcome = map[bulk.Outcome]stage{bulk.NotStarted: stageRefused,
+	bulk.Unknown: stageUnknown, bulk.Skipped: stageSkipped, bulk.Taken: stageTaken}
+
+// An entry is a tick of an incident, or a span of pruned ticks, with the stage of its rerun.
+type entry struct {
+	jobTick
+	stage  stage
+	reason error // from this replica's batch
+}
+
+// newEntry combines a tick with its result in a batch, which is zero if there is none.
+func newEntry(t jobTick, r bulk.Result) entry {
+	e := entry{jobTick: t, stage: stageLeft}
+	switch stage, ok := stageByOutcome[r.Outcome]; {
+	case t.pruned > 0:
+		e.stage = stagePruned
+	case t.Rerun && t.Status == ledger.StatusDone:
+		e.stage = stageDone
+	case t.Rerun && isRerunnable(t.TickStatus):
+		e.stage = stageFailed
+	case t.Rerun:
+		e.stage = stageRunning
+	case ok:
+		e.stage, e.reason = stage, r.Reason
+	}
+	return e
+}
+
+// entries returns each tick of a selection once. The histories show the reruns of all replicas, and
+// the results of this replica's batch add what they no longer have. entries modifies results.
+func (v *snapshot) entries(s bulk.Selection, results map[tickKey]bulk.Result) (all []entry) {
+	for _, j := range v.jobs {
+		for _, t := range j.Ticks {
+			key := tickKey{j.Name, t.At.UnixMilli()}
+			r, inBatch := results[key]
+			isNews := t.Token > r.Token || t.Token == r.Token && !(r.Rerun && hasEnded(r.TickStatus))
+			if inBatch && isNews ||
+				!inBatch && (t.Rerun && s.Covers(t.At) || s.Has(t) && j.isIncidentTick(t, s.Status)) {
+				all = append(all, newEntry(jobTick{job: j, TickStatus: t}, r))
+				delete(results, key)
+			}
+		}
+	}
+	unlisted := make(map[string][]time.Time) // the nodes may count these among the pruned ticks
+	for _, r := range results {
+		j := &job{}
+		j.Name = r.Job
+		all = append(all, newEntry(jobTick{job: j, TickStatus: r.TickStatus}, r))
+		if s.Has(r.TickStatus) {
+			unlisted[r.Job] = append(unlisted[r.Job], r.At)
+		}
+	}
+	for _, j := range v.jobs {
+		for _, t := range j.prunedTicks(s) {
+			for _, at := range unlisted[j.Name] {
+				if !at.Before(t.At) && !at.After(t.last) {
+					t.pruned--
+				}
+			}
+			if t.pruned > 0 {
+				all = append(all, newEntry(t, bulk.Result{}))
+			}
+		}
+	}
+	return all
+}
+
+// report builds the page of the incident.
+func (v incidentView) report() (x incidentReport) {
+	s := v.incident.Selection
+	var results map[tickKey]bulk.Result
+	if v.batch != nil {
+		results, _ = v.batch.read()
+		s = s.Union(v.batch.Selection)
+	}
+	entries := v.entries(s, results)
+	slices.SortFunc(entries, func(a, b entry) int {
+		return cmp.Or(cmp.Compare(a.stage, b.stage), strings.Compare(a.job.Name, b.job.Name),
+			a.At.Compare(b.At))
+	})
+	x.layout = v.layout(capitalize(s.Status.String())+" ticks "+v.period(s),
+		len(entries) > 0 && entries[0].stage < stageTaken)
+	hasReruns := v.batch != nil || slices.ContainsFunc(entries, func(e entry) bool { return e.Rerun })
+	if hasReruns {
+		x.Facts = append(x.Facts, progress("Reruns", entries, v.batch))
+	}
+	if len(v.incident.ticks) > 0 {
+		m := v.describeIncident(v.incident)
+		if x.Facts = append(x.Facts, m); hasReruns {
+			m.What = "Remaining: " + m.What
+		}
+	}
+	address := incidentURL(v.incident.Selection)
+	if n := len(v.rerunnable()); n > 0 && !v.batch.isActive() {
+		x.Rerun = &button{"Rerun " + count(n, "tick"), address + "&do=" + actionRerun}
+	} else if v.batch.isActive() && v.mayStop() {
+		x.StopURL = address
+	}
+	x.More = max(len(entries)-maxIncidentRows, 0)
+	for _, e := range entries[:len(entries)-x.More] {
+		x.Rows = append(x.Rows, v.incidentRow(e))
+	}
+	return x
+}
+
+// progress describes how many ticks are in each stage. b may be nil.
+func progress(subject string, entries []entry, b *batch) *message {
+	var counts [len(stageNames)]int
+	m := &message{State: "ran"}
+	for _, e := range entries {
+		if counts[e.stage] += e.count(); e.stage <= stageSkipped {
+			m.State = "failed"
+		}
+	}
+	var parts []string
+	for i, n := range counts {
+		if n > 0 && stage(i) != stageSkipped {
+			parts = append(parts, fmt.Sprint(n, " ", stageNames[i]))
+		}
+	}
+	if m.What = subject + ": " + strings.Join(parts, ", "); counts[stageSkipped] > 0 {
+		m.What += ". " + count(counts[stageSkipped], "later tick") + " skipped during a rerun"
+	}
+	if b.isActive() {
+		m.State, m.Why = "running", "This replica is working through the ticks."
+	} else if b == nil {
+		m.Why = "These reruns were requested elsewhere. Only those that the history still has are listed."
+	}
+	return m
+}
+
+// batchMessages describes this replica's batches that are active, or recent and left ticks undone.
+func (v view) batchMessages() (all []*message) {
+	for _, b := range v.cache.batches.list() {
+		results, age := b.read()
+		if age > incidentAge && !b.isActive() {
+			continue
+		}
+		m := progress("Reruns of the ticks "+v.period(b.Selection), v.entries(b.Selection, results), b)
+		if m.URL = incidentURL(b.Selection); m.State != "ran" {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+func (v incidentView) incidentRow(e entry) incidentRow {
+	row := incidentRow{Due: v.formatTime(e.At),
+		message: &message{State: stateOf(e.TickStatus), What: statusLabel(e.TickStatus)}}
+	switch {
+	case e.pruned > 0:
+		if e.pruned > 1 {
+			row.Due += " to " + v.formatTime(e.last)
+		}
+		row.What += ": " + count(e.pruned, "tick")
+		row.Why = "Not rerun: " + bulk.ErrPruned.Error() + "."
+	case e.Rerun:
+		row.message = v.describeRun(e.job, "The rerun", e.TickStatus)
+	case e.stage == stageRefused:
+		row.Why = "Not rerun: " + excerpt(e.reason.Error()) + "."
+	case e.reason != nil:
+		row.Why = capitalize(excerpt(e.reason.Error())) + "."
+	case v.obstacle(e.jobTick) != "" && (v.allowControl != nil || e.job.isPaused()):
+		row.Why = capitalize(v.obstacle(e.jobTick)) + "."
+	}
+	row.Name, row.URL = safetext.Text(e.job.Name), v.jobURL(e.job.Name)
+	return row
+}
