@@ -2,6 +2,7 @@ package monitoring
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -42,6 +43,8 @@ func TestWithPrometheus(t *testing.T) {
 	invoices := shop.add(t, "invoices", gocron.CronJob(daily, true), failUnlessManual)
 	shop.add(t, "slow", gocron.DurationJob(time.Second), runUntil(t.Context()))
 	shop.add(t, "paused", gocron.DurationJob(time.Second), fail)
+	shop.add(t, "billing", gocron.DurationJob(time.Minute),
+		func(context.Context, schedule.Tick) error { return nil }, schedule.WithExactlyOnce())
 	p := startPrometheus(t, map[string]*service{"shop": shop, "mail": mail, "moved": moved})
 
 	p.await(t, `quorumlock_job_failures{quorumlock_job_name="paused"} >= 3`)

@@ -18,6 +18,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
 	"github.com/quorumlock/quorumlock/schedule/otelquorumlock"
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
@@ -54,7 +55,7 @@ func startService(t *testing.T, restartGuard bool) *service {
 	_, err = telemetry.Watch(s.client)
 	must(t, err)
 	s.scheduler, err = schedule.New(s.client, schedule.WithObserver(telemetry.Ticks()),
-		schedule.WithSource(noRows, time.Minute))
+		schedule.WithSource(noRows, time.Minute), schedule.WithCheckpoints(checkpointtest.New()))
 	must(t, err)
 	s.scheduler.Start()
 	t.Cleanup(func() { s.scheduler.Shutdown(context.Background()) })
@@ -81,10 +82,10 @@ func newTelemetry(t *testing.T) (*otelquorumlock.Telemetry, http.Handler) {
 
 func (s *service) add(
 	t *testing.T, name string, when gocron.JobDefinition,
-	run func(context.Context, schedule.Tick) error,
+	run func(context.Context, schedule.Tick) error, opts ...schedule.JobOption,
 ) gocron.Job {
 	t.Helper()
-	job, err := s.scheduler.Add(name, when, run)
+	job, err := s.scheduler.Add(name, when, run, opts...)
 	must(t, err)
 	return job
 }
