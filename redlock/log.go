@@ -1,9 +1,11 @@
 package redlock
 
 import (
+	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -29,18 +31,18 @@ func (c *Client) logHandshake(node int, left time.Duration, first bool) {
 		c.logVotes(1<<node, 0)
 		return
 	}
-	log, text := c.log.Info, "redlock: node is new or restarted; not voting until its quarantine ends"
-	var restarted vote.Set
-	if !first {
-		restarted = 1 << node
-		c.loggedRestart.Or(1 << node)
-		log = c.log.Warn
-		text = "redlock: node restarted or lost its data; not voting until its quarantine ends"
-	}
 	votesAt := c.clock.Now().Time().Add(left)
-	log(text, append(attrs, "votes_at", votesAt, "then", votesAt.Format(time.TimeOnly),
-		"why", c.engine.QuarantineReason(left))...)
-	c.logVotes(1<<node, restarted)
+	attrs = append(attrs, "votes_at", votesAt, "then", votesAt.Format(time.TimeOnly),
+		"why", c.engine.QuarantineReason(left))
+	if first {
+		c.votes.addNew(newNode{index: node, votesAt: votesAt, attrs: attrs[2:]})
+		c.logVotes(1<<node, 0)
+		return
+	}
+	c.loggedRestart.Or(1 << node)
+	c.log.Warn("redlock: node restarted or lost its data; not voting until its quarantine ends",
+		attrs...)
+	c.logVotes(1<<node, 1<<node)
 }
 
 // logQuarantineWait logs until when Lock calls must wait for quarantined nodes. It logs once for
@@ -58,6 +60,8 @@ func (c *Client) logQuarantineWait(name string, left time.Duration) {
 	log := c.log.Info
 	if left.Truncate(time.Second) > DefaultTTL {
 		log = c.log.Warn
+	} else if strings.HasPrefix(name, keyspace.Lease) { // the program has not called Lock
+		log = c.log.Debug
 	}
 	log("redlock: Lock is waiting for nodes that are not voting yet;"+
 		" if they cannot have lost a lock that is still held,"+

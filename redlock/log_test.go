@@ -159,8 +159,8 @@ func TestLargeMaxTTLOfAnotherClientIsExplained(t *testing.T) {
 		if err := client.Close(); err != nil {
 			t.Error(err)
 		}
-		if n := strings.Count(log.String(), why); n != 4 {
-			t.Errorf("logged %d times, want once for each of 3 nodes and once for Lock:\n%s", n, &log)
+		if n := strings.Count(log.String(), why); n != 2 {
+			t.Errorf("logged %d times, want once for the nodes and once for Lock:\n%s", n, &log)
 		}
 	})
 }
@@ -229,9 +229,9 @@ func TestFirstStartOnNewNodesIsNotALostQuorum(t *testing.T) {
 		}
 		client.Nodes(t.Context())
 		time.Sleep(time.Minute)
-		if text := logs.String(); strings.Contains(text, "quorum lost") ||
-			strings.Count(text, "quarantine ended") != 3 {
-			t.Errorf("want the end of three quarantines, and no lost quorum:\n%s", text)
+		if text := logs.String(); strings.Count(text, "\n") != 1 ||
+			!strings.Contains(text, "locks and jobs begin") {
+			t.Errorf("want only the time at which locks begin:\n%s", text)
 		}
 	})
 }

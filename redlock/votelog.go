@@ -2,6 +2,8 @@ package redlock
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 	"weak"
@@ -30,7 +32,54 @@ type voteLog struct {
 	failed      vote.Set    // nodes that have failed or restarted, and have not voted since
 	quarantined vote.Set    // nodes whose end of quarantine is still to be logged
 	timer       *time.Timer // of the next check; nil until one is needed
+	newNodes    []newNode   // not logged yet, because other nodes may turn out to be new too
+	announced   vote.Set    // new nodes whose end of quarantine needs no line of its own
 	outage
+}
+
+// A newNode is a node that was in quarantine at the first contact.
+type newNode struct {
+	index   int
+	votesAt time.Time
+	attrs   []any // for the log, without the node's name
+}
+
+// addNew records a new node for the next checks.
+func (v *voteLog) addNew(n newNode) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.newNodes = append(v.newNodes, n)
+}
+
+// logNewNodes logs the new nodes once all nodes are known, or at a timed check. If the quorum waits
+// for them, as at a first start, they share one line with the end of that wait.
+func (c *Client) logNewNodes(voting int, timed bool) {
+	v := &c.votes
+	v.mu.Lock()
+	var nodes []newNode
+	if timed || v.known.Len() == c.engine.Nodes() {
+		nodes, v.newNodes = v.newNodes, nil
+	}
+	missing := c.engine.Quorum() - voting
+	shared := 0 < missing && missing <= len(nodes)
+	var names []string
+	for _, n := range nodes {
+		if names = append(names, c.engine.NodeName(n.index)); shared {
+			v.announced |= 1 << n.index
+		}
+	}
+	v.mu.Unlock()
+	if shared {
+		slices.Sort(names)
+		slices.SortFunc(nodes, func(a, b newNode) int { return a.votesAt.Compare(b.votesAt) })
+		c.log.Info("redlock: node is new or restarted; locks and jobs begin when its quarantine ends",
+			append([]any{"node", strings.Join(names, ",")}, nodes[missing-1].attrs...)...)
+		return
+	}
+	for i, n := range nodes {
+		c.log.Info("redlock: node is new or restarted; not voting until its quarantine ends",
+			append([]any{"node", names[i]}, n.attrs...)...)
+	}
 }
 
 // An outage is a period without a quorum. The zero value means that there is none.
@@ -66,6 +115,7 @@ type voteChange struct {
 // just reported, and failed those of them that have failed or restarted.
 func (c *Client) logVotes(reported, failed vote.Set) {
 	change := c.checkVotes(reported, failed)
+	c.logNewNodes(change.voting, reported == 0)
 	for _, name := range change.ended {
 		c.log.Info("redlock: quarantine ended; node is voting", "node", name)
 	}
@@ -90,13 +140,13 @@ func (c *Client) checkVotes(reported, failed vote.Set) (change voteChange) {
 	default:
 	}
 	v.known |= reported | c.engine.Joining()
-	v.failed |= failed
+	v.failed, v.announced = v.failed|failed, v.announced&^failed
 	timedOut := 0
 	var next time.Duration // until the first quarantine ends; 0 if there is none
 	for node := range c.engine.Nodes() {
 		err, bit := c.engine.CachedReport(node).Err, vote.Set(1)<<node
 		if err == nil {
-			if v.quarantined.Has(node) {
+			if v.quarantined.Has(node) && !v.announced.Has(node) {
 				change.ended = append(change.ended, c.engine.NodeName(node))
 			}
 			change.voting++
