@@ -33,10 +33,13 @@ const DefaultGuard = 500 * time.Millisecond
 // WithGuard after the last run. Crontabs and times of day in one location are the same on all
 // replicas.
 //
-// A tick does not run if it is due while there is no leader. That lasts for two round trips after
-// Resign or Close, and until the lease expires after a leader dies. A new leader also skips any
-// tick within WithGuard of the previous leader's last tick, of any job. These ticks are not
-// reported as missed. A Scheduler would run all of them.
+// Without WithTakeover, a tick does not run if it is due while there is no leader. That lasts for
+// two round trips after Resign or Close, and until the lease expires after a leader dies. A new
+// leader also skips any tick within WithGuard of the previous leader's last tick, of any job. These
+// ticks are not reported as missed. A Scheduler would run all of them.
+//
+// Create an Elector only in a process that starts its gocron scheduler. Any other process would win
+// the election too, and then run nothing.
 type Elector struct {
 	access    bridge.Access
 	name      string // of the election
@@ -46,6 +49,8 @@ type Elector struct {
 	onChange  func(leading bool)
 	callbacks notify.Queue
 	tickLog   *ticklog.Log
+	first     firstRound
+	waits     *tickWaits // nil without WithTakeover
 
 	cancel  context.CancelFunc
 	stopped chan struct{} // closed when campaign has returned
@@ -87,7 +92,8 @@ func NewElector(c *redlock.Client, name string, opts ...ElectorOption) (*Elector
 		return nil, fmt.Errorf("schedule: NewElector: %w", invalid("the client is nil"))
 	}
 	e := &Elector{access: access, name: name, lease: keyspace.Lease + name, ttl: access.TTL,
-		guard: DefaultGuard, tickLog: ticklog.New(access.Logger), stopped: make(chan struct{})}
+		guard: DefaultGuard, tickLog: ticklog.New(access.Logger.With("name", name)),
+		first: firstRound{done: make(chan struct{})}, stopped: make(chan struct{})}
 	var errs []error
 	for _, opt := range opts {
 		if opt == nil {
@@ -101,7 +107,11 @@ func NewElector(c *redlock.Client, name string, opts ...ElectorOption) (*Elector
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	e.cancel = cancel
+	if e.waits != nil {
+		e.waits.start(ctx)
+	}
 	go e.campaign(ctx)
+	go e.first.watch(ctx, e)
 	return e, nil
 }
 
@@ -123,6 +133,9 @@ func (e *Elector) validate() error {
 	}
 	if e.guard <= 0 {
 		reject("WithGuard(%v): must be positive", e.guard)
+	}
+	if e.waits != nil && e.waits.limit <= 0 {
+		reject("WithTakeover(%v): must be positive; 30s suits the default lease", e.waits.limit)
 	}
 	return errors.Join(errs...)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
@@ -28,6 +29,40 @@ type term struct {
 	checks sync.WaitGroup  // calls of IsLeader in progress; the lease is kept until they return
 	resign chan chan error // requests from Resign
 	over   chan struct{}   // closed when the term has ended
+	used   atomic.Bool     // a run may have started
+}
+
+// currentTerm returns nil unless this replica holds a valid lease.
+func (e *Elector) currentTerm() *term {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.term == nil || e.term.lock.Remaining() <= 0 {
+		return nil
+	}
+	return e.term
+}
+
+// Term returns a context that ends when ctx does, or when this replica stops being the leader. Its
+// cause then matches redlock.ErrNotHeld. On a standby it has already ended. Term does not block.
+//
+// gocron does not stop a run when the lease is lost, so the run can overlap the next leader's. A
+// long task should call Term first, and call cancel when it returns.
+func (e *Elector) Term(ctx context.Context) (context.Context, context.CancelFunc) {
+	t, cause := e.currentTerm(), redlock.ErrNotHeld
+	if ctx == nil {
+		ctx, t = context.Background(), nil
+		cause = fmt.Errorf("schedule: Term: %w", invalid("the context is nil"))
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	if t == nil {
+		cancel(cause)
+		return ctx, func() {}
+	}
+	stop := context.AfterFunc(t.ctx, func() { cancel(cause) })
+	return ctx, func() {
+		stop()
+		cancel(nil)
+	}
 }
 
 // campaign waits for the lease, holds it, and starts over when the term ends. It returns when ctx
@@ -68,12 +103,21 @@ func (e *Elector) lead(ctx context.Context, lock *redlock.Lock) (again bool, del
 	e.logTakeover(lock)
 	select {
 	case <-lock.Context().Done():
+		stepDown()
 		e.setTerm(nil)
-		return !errors.Is(context.Cause(lock.Context()), redlock.ErrClosed), 0
+		again = !errors.Is(context.Cause(lock.Context()), redlock.ErrClosed)
+		if again && t.used.Load() {
+			e.access.Logger.Warn("schedule: lease lost; runs in progress continue, and may overlap the"+
+				" next leader's; use Elector.Term to stop them", "name", e.name)
+		}
+		return again, 0
 	case done := <-t.resign:
 		stepDown()
 		e.setTerm(nil)
 		t.checks.Wait()
+		if e.waits != nil {
+			e.waits.release()
+		}
 		done <- lock.Unlock(ctx)
 		return true, resignDelay
 	case <-ctx.Done():
@@ -110,6 +154,9 @@ func (e *Elector) setTerm(t *term) {
 	e.mu.Lock()
 	e.term = t
 	e.mu.Unlock()
+	if e.waits != nil {
+		e.waits.notify()
+	}
 	if e.onChange != nil {
 		e.callbacks.Add(func() { e.onChange(t != nil) })
 	}
@@ -165,6 +212,10 @@ func (e *Elector) Close() error {
 	e.mu.Unlock()
 	e.cancel()
 	<-e.stopped
+	<-e.first.done
+	if e.waits != nil {
+		e.waits.workers.Wait()
+	}
 	e.tickLog.Flush()
 	return nil
 }

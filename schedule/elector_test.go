@@ -400,6 +400,7 @@ func TestNewElectorValidation(t *testing.T) {
 			"a long lease": {c, "n", []ElectorOption{WithLeaseTTL(time.Hour)}, "MaxTTL"},
 			"no validity":  {c, "n", []ElectorOption{WithLeaseTTL(time.Millisecond)}, "validity"},
 			"no option":    {c, "n", []ElectorOption{nil}, "ElectorOption is nil"},
+			"no limit":     {c, "n", []ElectorOption{WithTakeover(0)}, "WithTakeover"},
 			"no guard":     {c, "n", []ElectorOption{WithGuard(0)}, "WithGuard"},
 		} {
 			e, err := NewElector(c.client, c.name, c.opts...)

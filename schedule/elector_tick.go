@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -20,7 +21,9 @@ import (
 // WithOnChange.
 //
 // On a standby, IsLeader returns at once. The leader asks the nodes first. If they do not answer in
-// time, it asks again while its lease is valid, for about 10 s at most, or until ctx ends.
+// time, it asks again while its lease is valid, for about 10 s at most, or until ctx ends. With
+// WithTakeover, both can wait up to its limit. Just after NewElector, IsLeader first waits for the
+// result of the election, for about 2 s at most.
 //
 // The error matches one of the following:
 //
@@ -33,14 +36,22 @@ import (
 // mean that no replica runs the tick.
 //
 // This method implements gocron.Elector.
-func (e *Elector) IsLeader(ctx context.Context) error { return e.mayRun(ctx, e.name) }
+func (e *Elector) IsLeader(ctx context.Context) error { return e.mayRun(ctx, "") }
 
 // errWithinGuard means that a tick is within WithGuard of the previous leader's last tick.
 var errWithinGuard = errors.New("the previous leader may have run this tick")
 
-// mayRun implements IsLeader, and logs failures under the given job name.
+// mayRun implements IsLeader, and logs failures under the given job name, if there is one.
 func (e *Elector) mayRun(ctx context.Context, job string) error {
-	err := e.confirm(ctx)
+	if ctx == nil {
+		return fmt.Errorf("schedule: IsLeader: %w", invalid("the context is nil"))
+	}
+	asked := e.access.Clock.Now()
+	e.first.wait(ctx)
+	if e.waits != nil {
+		return e.waits.mayRun(ctx, job, asked)
+	}
+	err := e.confirm(ctx, nil, asked)
 	switch {
 	case err == nil:
 		e.tickLog.Decided(time.Now())
@@ -48,6 +59,8 @@ func (e *Elector) mayRun(ctx context.Context, job string) error {
 		e.tickLog.Failed(job, time.Now(), err)
 	case errors.Is(err, redlock.ErrNoQuorum) && !ticklog.NamesNodes(err):
 		// The campaign has only just started, and another replica may be the leader.
+	case errors.Is(err, redlock.ErrNoQuorum) && asked.Wall < e.first.electedBy():
+		// A first start is no outage, and the client has logged when jobs begin.
 	case errors.Is(err, redlock.ErrHeld): // another leader ends a series of failures too
 		e.tickLog.Decided(time.Now())
 		fallthrough
@@ -58,22 +71,24 @@ func (e *Elector) mayRun(ctx context.Context, job string) error {
 }
 
 // confirm returns nil if this replica holds the lease and a majority of the nodes confirms that.
-func (e *Elector) confirm(ctx context.Context) error {
-	if ctx == nil {
-		return fmt.Errorf("schedule: IsLeader: %w", invalid("the context is nil"))
-	}
+// asked is when gocron asked. If only is not nil, the lease must be that of this term.
+func (e *Elector) confirm(ctx context.Context, only *term, asked clock.Reading) error {
 	term, err := e.beginCheck()
 	if err != nil {
 		return err
 	}
 	defer term.checks.Done()
+	if only != nil && term != only {
+		return e.newError(redlock.ErrNoQuorum, quorum.Confirmation{})
+	}
 	lock := term.lock
-	got := confirmTick(ctx, term.ctx, e.access, lock, e.access.Clock.Now().Time(), e.guard)
+	got := confirmTick(ctx, term.ctx, e.access, lock, asked.Time(), e.guard)
 	switch {
 	case errors.Is(got.Err, quorum.ErrStopped):
 		got.Err = nil
 		return e.newError(redlock.ErrClosed, got)
 	case got.Verdict == vote.HoldKept && lock.Remaining() > 0:
+		term.used.Store(true)
 		return nil
 	case got.TooNear:
 		return fmt.Errorf("%w (%w)", e.newError(redlock.ErrHeld, got), errWithinGuard)
@@ -95,14 +110,19 @@ func (e *Elector) beginCheck() (*term, error) {
 		e.term.checks.Add(1)
 		return e.term, nil
 	}
+	return nil, e.standbyError()
+}
+
+// standbyError returns why this replica is not the leader, from the campaign's last answer.
+func (e *Elector) standbyError() error {
 	var last *redlock.RoundError
 	switch known := errors.As(e.access.Waiting(e.lease), &last); {
 	case known && errors.Is(last, redlock.ErrHeld):
-		return nil, fmt.Errorf("schedule: %q has another leader: %w", e.name, last)
+		return fmt.Errorf("schedule: %q has another leader: %w", e.name, last)
 	case known && errors.Is(last, redlock.ErrNoQuorum):
-		return nil, fmt.Errorf("schedule: %q: %w", e.name, last)
+		return fmt.Errorf("schedule: %q: %w", e.name, last)
 	}
-	return nil, e.newError(redlock.ErrNoQuorum, quorum.Confirmation{})
+	return e.newError(redlock.ErrNoQuorum, quorum.Confirmation{})
 }
 
 // AsLocker returns the Elector as a locker for gocron.WithDistributedLocker. It decides as IsLeader

@@ -2,7 +2,7 @@
 -- A new leader is refused while its clock is too close to the previous leader's last tick, because
 -- the previous leader may have run the same tick.
 --
--- KEYS  1 lease  2 hash with the fencing counter and the last tick (fields mark and by)
+-- KEYS  1 lease  2 hash with the fencing counter and the last tick (fields mark, by and asked)
 -- ARGV  1 owner token  2 the leader's clock, ms
 --       3 the minimum distance from another leader's last tick, ms  4 TTL of the hash, ms
 --
@@ -24,15 +24,22 @@ end
 -- refused until then.
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
 local tickTime = math.min(tonumber(ARGV[2]), now)
-local last = redis.call('HMGET', KEYS[2], 'mark', 'by')
+local last = redis.call('HMGET', KEYS[2], 'mark', 'by', 'asked')
 if last[1] and last[2] ~= ARGV[1] then
   local missing = tonumber(last[1]) + tonumber(ARGV[3]) - tickTime
   if missing >= 0 then
     return 'm' .. head .. ' ' .. missing
   end
 end
-if not last[1] or last[2] ~= ARGV[1] or tonumber(last[1]) < tickTime then
-  redis.call('HSET', KEYS[2], 'mark', tickTime, 'by', ARGV[1])
+-- asked is the latest reading of any leader's own clock, so no tick after it has run. A reading that
+-- is more than an hour ahead lasts only until the next tick.
+local asked, stored = tonumber(ARGV[2]), tonumber(last[3] or '0')
+if stored > asked and stored < now + 3600000 then
+  asked = stored
+end
+local mark = tonumber(last[1] or '0')
+if last[2] ~= ARGV[1] or mark < tickTime or asked ~= stored then
+  redis.call('HSET', KEYS[2], 'mark', math.max(mark, tickTime), 'by', ARGV[1], 'asked', asked)
 end
 redis.call('PEXPIRE', KEYS[2], ARGV[4])
 return '+' .. head

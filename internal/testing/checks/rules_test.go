@@ -37,7 +37,7 @@ var layers = []string{
 	"schedule/internal/recovery", "schedule/internal/ticklog", "schedule/internal/claim",
 	"schedule/internal/roster",
 	"schedule/internal/control", "schedule/internal/spec", "schedule/internal/gocronx",
-	"schedule/internal/slots",
+	"schedule/internal/slots", "schedule/internal/takeover",
 	"redlock", "quorum", "quorum/internal/jobstore",
 	"quorum/internal/member", "quorum/internal/command",
 	"internal/ledger", "quorum/vote", "internal/redisnode", "internal/script",

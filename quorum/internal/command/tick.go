@@ -78,6 +78,12 @@ func (b *Builder) Confirm(name, token string, now int64, guard time.Duration) *r
 		key, b.Keys.Counter(name), token, now, ceilMillis(guard), b.leaderTickTTL)
 }
 
+// LastTick returns the command that reads a lease, and what Confirm has stored.
+func (b *Builder) LastTick(name string) *redisnode.Command {
+	key := b.Keys.Lock(name)
+	return newCommand(script.LastTick, key, key, b.Keys.Counter(name), b.nodeKey)
+}
+
 // ReadTicks returns the command that reads the newest ticks of a job. For further, see ticks.lua.
 // A node runs the command after the client's earlier commands about the key named by after.
 func (b *Builder) ReadTicks(after, job string, newest int, further string) *redisnode.Command {

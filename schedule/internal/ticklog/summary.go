@@ -22,6 +22,7 @@ type summary struct {
 	singular, plural string // messages for the first tick and for the summaries
 	resumed          string // message for the end of an incident; empty to log none
 	advice           string // what the operator should do; empty if the error says it
+	period           bool   // the first line names a period, and not one tick
 
 	mu          sync.Mutex  // guards the fields below
 	timer       *time.Timer // fires when the next line is due; nil if a line may be written now
@@ -42,7 +43,8 @@ type incident struct {
 	reason       error
 }
 
-// add records n ticks of a job, from first to last, that failed with the same error.
+// add records n ticks of a job, from first to last, that failed with the same error. job is empty if
+// it is unknown, as it is to an Elector.
 func (s *summary) add(job string, first, last time.Time, n int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -54,7 +56,16 @@ func (s *summary) add(job string, first, last time.Time, n int, err error) {
 		s.unlogged += n
 		return
 	}
-	s.warn(s.singular, "job", safetext.Text(job), "at", last, "reason", safetext.Error(err))
+	var attrs []any
+	if job != "" {
+		attrs = append(attrs, "job", safetext.Text(job))
+	}
+	if s.period {
+		attrs = append(attrs, "since", first.UTC(), "until", last.UTC())
+	} else {
+		attrs = append(attrs, "at", last)
+	}
+	s.warn(s.singular, append(attrs, "reason", safetext.Error(err))...)
 	s.startTimer(false)
 }
 
@@ -71,7 +82,7 @@ func (i *incident) count(job string, first, last time.Time, n int) {
 	}
 	i.lastAdded, i.intermittent, i.recovered = time.Now(), i.intermittent || i.recovered, false
 	i.ticks += n
-	if _, known := i.jobs[job]; !known {
+	if _, known := i.jobs[job]; !known && job != "" {
 		i.jobs[job] = struct{}{}
 		if len(i.names) < MaxNames {
 			i.names = append(i.names, safetext.Text(job))
@@ -82,8 +93,11 @@ func (i *incident) count(job string, first, last time.Time, n int) {
 // attrs returns the log attributes that describe the incident. countKey is the key for the number
 // of ticks.
 func (i *incident) attrs(countKey string) []any {
-	attrs := []any{countKey, i.ticks, "jobs", len(i.jobs), "names", slices.Clone(i.names),
-		"since", i.since, "until", i.until}
+	attrs := []any{countKey, i.ticks}
+	if len(i.jobs) > 0 {
+		attrs = append(attrs, "jobs", len(i.jobs), "names", slices.Clone(i.names))
+	}
+	attrs = append(attrs, "since", i.since, "until", i.until)
 	if i.intermittent {
 		attrs = append(attrs, "meanwhile", "other ticks ran")
 	}

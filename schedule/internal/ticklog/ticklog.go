@@ -30,6 +30,8 @@ type Log struct {
 	missed     summary // ticks that no replica ran
 	lost       summary // ticks whose runs have no result
 	unreleased summary // run locks whose release was not confirmed
+	doubtful   summary // ticks that no leader is known to have run
+	late       summary // ticks that have waited for a leader
 }
 
 // New returns a Log that writes to logger.
@@ -49,6 +51,12 @@ func New(logger *slog.Logger) *Log {
 		lost: summary{logger: logger, interval: time.Minute,
 			singular: "schedule: tick lost", plural: "schedule: ticks lost",
 			advice: "it may have run fully, partly or not at all: check its effects before a rerun"},
+		doubtful: summary{logger: logger, interval: time.Minute, period: true,
+			singular: "schedule: tick may not have run", plural: "schedule: ticks may not have run",
+			advice: "check the effects of the jobs that were due then before you repeat them"},
+		late: summary{logger: logger, interval: time.Minute, period: true,
+			singular: "schedule: tick started late", plural: "schedule: ticks started late",
+			advice: "if a job that was due twice in that time needs every tick, use schedule.New"},
 		unreleased: summary{logger: logger, interval: time.Minute,
 			singular: "schedule: run lock release not confirmed; retrying in the background",
 			plural:   "schedule: run lock releases not confirmed; retrying in the background"},
@@ -105,6 +113,16 @@ func (l *Log) Lost(job string, first, last time.Time, n int, err error) {
 	l.lost.add(job, first, last, n, err)
 }
 
+// Doubtful logs a tick of the given period that no leader is known to have run.
+func (l *Log) Doubtful(job string, since, until time.Time, err error) {
+	l.doubtful.add(job, since, until, 1, err)
+}
+
+// Late logs a tick that has waited for a leader during the given period.
+func (l *Log) Late(job string, since, until time.Time, err error) {
+	l.late.add(job, since, until, 1, err)
+}
+
 // ReleaseFailed logs that too few nodes have confirmed the release of a job's run lock.
 func (l *Log) ReleaseFailed(job string, err error) {
 	now := time.Now()
@@ -117,6 +135,8 @@ func (l *Log) Flush() {
 	l.skipped.flush()
 	l.FlushMissed()
 	l.unreleased.flush()
+	l.doubtful.flush()
+	l.late.flush()
 }
 
 // FlushMissed is like Flush, but only for missed and lost ticks.

@@ -76,6 +76,10 @@
 // TestElectors simulates five replicas that ask an Elector at every tick, and that resign, crash
 // and freeze close to ticks. It simulates 15 minutes with each of a few seeds.
 //
+// TestTakeover runs real gocron schedulers with WithTakeover, singleton jobs and limits, on one node
+// and on three. Each seed has a scene with single faults, with replicas that lack the option, with
+// full queues, and with wrong clocks.
+//
 // # Structure
 //
 //	scenario   everything that a seed determines

@@ -1,0 +1,251 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// An election is a gocron program with one job, on three nodes. Its replicas share a log.
+type election struct {
+	*fleet
+	opts    []ElectorOption
+	config  redlock.Config
+	when    func() gocron.JobDefinition
+	jobOpts []gocron.JobOption
+	log     logBuffer
+	runs    atomic.Int32
+}
+
+// inElection runs a subtest in a bubble. The job is due every minute, with WithTakeover.
+func inElection(t *testing.T, name string, test func(*election)) {
+	t.Run(name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			e := &election{fleet: newFleet(t, 3), opts: []ElectorOption{WithTakeover(30 * time.Second)}}
+			e.config.Logger = slog.New(slog.NewTextHandler(&e.log, nil))
+			e.crontab("0 * * * * *")
+			test(e)
+		})
+	})
+}
+
+func (e *election) crontab(text string) {
+	e.when = func() gocron.JobDefinition { return gocron.CronJob(text, true) }
+}
+
+func (e *election) ok(err error) {
+	if e.Helper(); err != nil {
+		e.Fatal(err)
+	}
+}
+
+// A contender is one replica of an election.
+type contender struct {
+	*Elector
+	gocron.Scheduler
+	client *redlock.Client
+}
+
+// join starts a replica, and waits a second.
+func (e *election) join() (c contender) {
+	var err error
+	c.client, err = e.nodes.Client(e.config)
+	e.ok(err)
+	c.Elector, err = NewElector(c.client, "cron", e.opts...)
+	e.ok(err)
+	c.Scheduler, err = gocron.NewScheduler(gocron.WithDistributedElector(c.Elector))
+	e.ok(err)
+	_, err = c.NewJob(e.when(), gocron.NewTask(func() { e.runs.Add(1) }), e.jobOpts...)
+	e.ok(err)
+	c.Start()
+	e.Cleanup(func() { e.ok(errors.Join(c.Shutdown(), c.Close())) })
+	time.Sleep(time.Second)
+	return c
+}
+
+func (e *election) cut(c contender) {
+	for _, n := range e.nodes.Nodes() {
+		n.Cut(c.client)
+	}
+}
+
+func (e *election) wipe(down time.Duration) {
+	for _, n := range e.nodes.Nodes() {
+		n.Stop()
+	}
+	time.Sleep(down)
+	for _, n := range e.nodes.Nodes() {
+		n.StartEmpty()
+	}
+}
+
+// want checks the number of runs, and that the log has the text. An empty text means no warning.
+func (e *election) want(runs int32, text string) {
+	e.Helper()
+	logged := len(e.log.lines(text)) > 0
+	if text == "" {
+		logged = len(e.log.lines("level=WARN")) == 0
+	}
+	if got := e.runs.Load(); got != runs || !logged {
+		e.Errorf("%d runs, want %d and the warning %q; log: %q", got, runs, text, e.log.lines(""))
+	}
+}
+
+func TestTakeoverOfOneTick(t *testing.T) {
+	t.Parallel()
+	const when = `" name=cron since=2000-01-01T00:02:00`
+	const late, doubt = "tick started late" + when, "tick may not have run" + when
+	for name, c := range map[string]struct {
+		runs    int32
+		warning string
+		fault   func(e *election, leader, standby contender) // begins 1 s before the second tick
+	}{
+		"no fault":              {2, "", func(*election, contender, contender) {}},
+		"the leader is cut off": {2, late, func(e *election, a, _ contender) { e.cut(a) }},
+		"a short restart":       {2, late, func(e *election, _, _ contender) { e.wipe(2 * time.Second) }},
+		"a long restart":        {1, doubt, func(e *election, _, _ contender) { e.wipe(15 * time.Second) }},
+		"the leader runs no jobs": {1, "leader's scheduler", func(e *election, a, _ contender) {
+			e.ok(a.StopJobs())
+			time.Sleep(32 * time.Second) // past the limit
+			e.ok(a.Close())
+		}},
+		"the mark is lost": {2, doubt, func(e *election, a, b contender) {
+			e.cut(b)
+			time.Sleep(2 * time.Second)
+			e.ok(a.Close())
+			e.wipe(0)
+			for _, n := range e.nodes.Nodes() {
+				n.Heal()
+			}
+		}},
+	} {
+		inElection(t, name, func(e *election) {
+			leader, standby := e.join(), e.join()
+			e.sleepUntil(119 * time.Second)
+			c.fault(e, leader, standby)
+			e.sleepUntil(170 * time.Second)
+			e.want(c.runs, c.warning)
+		})
+	}
+}
+
+func TestTakeoverRepeatsNoTickOfAFastClock(t *testing.T) {
+	t.Parallel()
+	for _, ahead := range []time.Duration{2 * time.Second, 40 * time.Second} {
+		inElection(t, ahead.String(), func(e *election) {
+			leader := e.elector("fast", ahead) // it needs no option
+			time.Sleep(time.Second)
+			e.join()
+			e.sleepUntil(time.Minute - ahead)
+			e.ok(leader.IsLeader(e.Context()))
+			e.sleepUntil(65 * time.Second)
+			e.ok(leader.Close())
+			e.sleepUntil(130 * time.Second)
+			e.want(1, "") // only the next tick
+		})
+	}
+}
+
+func TestAHealthyDurationJobCausesNoWarning(t *testing.T) {
+	t.Parallel()
+	for _, interval := range []time.Duration{7 * time.Second, 45 * time.Second, 2 * time.Minute} {
+		inElection(t, interval.String(), func(e *election) {
+			e.when = func() gocron.JobDefinition { return gocron.DurationJob(interval) }
+			e.jobOpts = []gocron.JobOption{gocron.WithStartAt(gocron.WithStartImmediately())}
+			e.join()
+			onSecond := e.join()
+			time.Sleep(2600 * time.Millisecond)
+			offSecond := e.join()
+			e.sleepUntil(4*interval + 6*time.Second)
+			e.ok(errors.Join(onSecond.Close(), offSecond.Close()))
+			e.want(5, "")
+		})
+	}
+}
+
+func TestAnElectorsStart(t *testing.T) {
+	t.Parallel()
+	for options, name := range []string{"plain", "takeover"} {
+		inElection(t, name+" keeps the run at startup", func(e *election) {
+			e.opts, e.config.DisableRestartGuard = e.opts[:options], true // so nothing is proven
+			e.jobOpts = []gocron.JobOption{gocron.WithStartAt(gocron.WithStartImmediately())}
+			e.join()
+			e.want(1, "is the leader")
+		})
+		inElection(t, name+" logs one line on new nodes", func(e *election) {
+			e.opts = e.opts[:options]
+			e.crontab("5/15 * * * * *")
+			e.wipe(0)
+			e.join()
+			e.sleepUntil(time.Minute)
+			e.want(3+int32(options), "")
+			if got := e.log.lines("level="); len(got) != 2 || len(e.log.lines("then=")) != 1 {
+				e.Errorf("logged %q, want when jobs begin, and then the leader", got)
+			}
+		})
+	}
+	inElection(t, "takeover reports the ticks that gocron drops meanwhile", func(e *election) {
+		e.crontab("*/4 * * * * *")
+		e.wipe(0)
+		e.join()
+		e.sleepUntil(17 * time.Second)
+		e.want(3, "dropped other ticks")
+	})
+}
+
+func TestTermEndsBeforeTheNextOneBegins(t *testing.T) {
+	t.Parallel()
+	inElection(t, "plain", func(e *election) {
+		e.opts = nil
+		a, b := e.join(), e.join()
+		e.sleepUntil(61 * time.Second)
+		first, cancel := a.Term(e.Context())
+		defer cancel()
+		e.ok(first.Err())
+		e.cut(a)
+		<-first.Done()
+		second, cancel := b.Term(e.Context())
+		defer cancel()
+		for _, ctx := range []context.Context{first, second} {
+			if got := context.Cause(ctx); !errors.Is(got, redlock.ErrNotHeld) {
+				e.Errorf("cause %v, want ErrNotHeld", got)
+			}
+		}
+		time.Sleep(time.Second)
+		e.want(1, "runs in progress continue")
+	})
+}
+
+func TestWhatEndsAStandbysWait(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		want  error
+		after time.Duration
+		end   func(contender, context.CancelFunc)
+	}{
+		"limit":   {redlock.ErrHeld, 30 * time.Second, func(contender, context.CancelFunc) {}},
+		"context": {context.Canceled, 1, func(_ contender, cancel context.CancelFunc) { cancel() }},
+		"elector": {redlock.ErrClosed, 1, func(c contender, _ context.CancelFunc) { _ = c.Close() }},
+		"client":  {redlock.ErrClosed, 1, func(c contender, _ context.CancelFunc) { c.client.Close() }},
+	} {
+		inElection(t, name, func(e *election) {
+			_, standby := e.join(), e.join()
+			ctx, cancel := context.WithCancel(e.Context())
+			defer cancel()
+			began := time.Now()
+			time.AfterFunc(1, func() { c.end(standby, cancel) })
+			if err := standby.IsLeader(ctx); !errors.Is(err, c.want) || time.Since(began) != c.after {
+				e.Errorf("%v after %v, want %v after %v", err, time.Since(began), c.want, c.after)
+			}
+			time.Sleep(time.Second)
+		})
+	}
+}

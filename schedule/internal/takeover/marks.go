@@ -1,0 +1,94 @@
+package takeover
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// maxLead is how long a leader skips the ticks that a predecessor with a fast clock has run.
+	// A clock that was a year ahead must not stop the jobs for a year.
+	maxLead = 10 * time.Second
+	// maxOwnTerms is how many of its terms a replica recognizes in marks. An older mark of its own
+	// counts as another replica's, which is safe.
+	maxOwnTerms = 8
+)
+
+// A Node is what one node has stored about the election. See quorum.LastTick for the fields.
+type Node struct {
+	Holder, By                string
+	Mark, Asked, Since, Ahead time.Duration
+}
+
+// lastTick returns the latest tick that the author of the node's mark can have run.
+func (n Node) lastTick() time.Duration {
+	if n.Asked >= n.Mark {
+		return n.Asked
+	}
+	// Before v0.6.0, a leader stored only a time that the node had capped at its own clock. Assume
+	// that the leader's clock agrees with the node's, or with this replica's.
+	return n.Mark + max(n.Ahead, 0)
+}
+
+// marks derives the bounds of the other replicas' ticks from what the nodes have stored.
+type marks struct {
+	Others
+	nodes     int
+	own       []string      // owner tokens of this replica's last terms
+	lead      time.Duration // of the last other leader's clock over the nodes' clocks
+	heldUntil time.Duration // no other replica has led between this one's last proof and this time
+}
+
+func (m *marks) quorum() int { return m.nodes/2 + 1 }
+
+// learn raises the bounds, and reports whether they are now proven for the given term. That takes a
+// majority that holds its lease: no earlier leader can add a mark there, and one of these nodes has
+// each earlier mark unless it has lost data. A standby's term is empty. Its bounds only end waits.
+func (m *marks) learn(seen []Node, term string, now time.Duration) (proven bool) {
+	for _, n := range seen {
+		if n.Mark != 0 && !slices.Contains(m.own, n.By) && n.lastTick() >= m.Marked {
+			m.Marked, m.lead = n.lastTick(), max(n.Asked-n.Mark, 0)
+		}
+	}
+	var losses []time.Duration
+	if term == "" {
+		losses = make([]time.Duration, m.nodes-len(seen)) // a silent node may have all its data
+	}
+	for _, n := range seen {
+		switch {
+		case term == "" && n.Since == 0: // it may only await the restart guard's handshake
+			losses = append(losses, 0)
+		case term == "" || n.Holder == term:
+			losses = append(losses, m.lostUntil(n, now))
+		}
+	}
+	if len(losses) >= m.quorum() {
+		slices.Sort(losses)
+		m.Lost, proven = max(m.Lost, losses[m.quorum()-1]), term != ""
+	}
+	if proven {
+		m.own = append(m.own[max(len(m.own)+1-maxOwnTerms, 0):], term)
+	}
+	m.limitTo(now)
+	return proven
+}
+
+// lostUntil returns the latest tick of another replica whose mark the node may have lost.
+func (m *marks) lostUntil(n Node, now time.Duration) time.Duration {
+	switch {
+	case n.Since == 0:
+		return now
+	case n.Since+n.Ahead <= m.heldUntil: // this replica still led when the data began
+		return 0
+	}
+	return n.Since + max(n.Ahead, m.lead) // the fastest clock has fired the latest tick
+}
+
+// limitTo takes back bounds that a wrong clock has put in the future. They still cover every call
+// that has begun.
+func (m *marks) limitTo(now time.Duration) {
+	if m.Marked > now+maxLead {
+		m.Marked = now
+	}
+	m.Lost = min(m.Lost, now)
+}

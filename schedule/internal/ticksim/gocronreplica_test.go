@@ -1,0 +1,186 @@
+package ticksim
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+	"github.com/jonboulle/clockwork"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// A gocronReplica is a process with a real gocron scheduler and an Elector. It follows each tick
+// from its timer to gocron's question, so it knows the tick of a late run. Its jobs are due on whole
+// seconds like crontabs, plus their index in nanoseconds, which shows whose timer has fired.
+type gocronReplica struct {
+	scene     *takeoverScene
+	name      string
+	skew      time.Duration
+	links     []*fakenode.Link
+	client    *redlock.Client
+	elector   *schedule.Elector
+	scheduler gocron.Scheduler
+
+	leading, dead atomic.Bool
+	frozen        atomic.Pointer[[2]time.Time] // the start and end of the last freeze
+
+	mu    sync.Mutex          // guards the fields below
+	fired map[int][]time.Time // by job: the ticks for which gocron has not asked yet
+	cuts  int
+}
+
+type jobIndexKey struct{}
+
+func (s *takeoverScene) startReplica() *gocronReplica {
+	s.started++
+	r := &gocronReplica{scene: s, name: fmt.Sprint("r", s.started),
+		skew: between(s.rng, -s.skew, s.skew), fired: make(map[int][]time.Time)}
+	r.frozen.Store(new([2]time.Time))
+	var nodes []redisnode.Node
+	for _, n := range s.nodes {
+		link := n.Link()
+		r.links, nodes = append(r.links, link), append(nodes, link)
+	}
+	config := redlock.Config{Identity: r.name, Logger: s.trace.Logger(r.name)}
+	r.client = orPanic(bridge.NewClient(config, nodes, r)).(*redlock.Client)
+	election := []schedule.ElectorOption{schedule.WithOnChange(r.leading.Store)}
+	if s.kind != mixedFleet || s.rng.IntN(2) == 0 {
+		election = append(election, schedule.WithTakeover(30*time.Second))
+	}
+	s.trace.Printf(r.name, "starts: skew %v, takeover %v", r.skew, len(election) > 1)
+	r.elector = orPanic(schedule.NewElector(r.client, "cron", election...))
+	opts := []gocron.SchedulerOption{gocron.WithDistributedElector(r),
+		gocron.WithClock(gocronClock{clockwork.NewRealClock(), r})}
+	if s.limit > 0 {
+		opts = append(opts, gocron.WithLimitConcurrentJobs(s.limit, s.limitMode))
+	}
+	r.scheduler = orPanic(gocron.NewScheduler(opts...))
+	for i, j := range s.jobs {
+		first := s.began.Add(j.offset - time.Minute + time.Duration(i))
+		opts := []gocron.JobOption{gocron.WithStartAt(gocron.WithStartDateTimePast(first)),
+			gocron.WithContext(context.WithValue(context.Background(), jobIndexKey{}, i))}
+		if j.singleton != 0 {
+			opts = append(opts, gocron.WithSingletonMode(j.singleton))
+		}
+		orPanic(r.scheduler.NewJob(gocron.DurationJob(j.period), gocron.NewTask(time.Sleep, j.takes),
+			opts...))
+	}
+	r.scheduler.Start()
+	return r
+}
+
+func orPanic[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// Now is the client's clock. A test cannot stop the library's goroutines, so their wall clock stops
+// during a freeze, and then jumps.
+func (r *gocronReplica) Now() clock.Reading {
+	now := clock.System{}.Now()
+	if f := r.frozen.Load(); time.Now().Before(f[1]) {
+		now.Wall = time.Duration(f[0].UnixNano())
+	}
+	now.Wall += r.skew
+	return now
+}
+
+// A gocronClock is a replica's clock for gocron.
+type gocronClock struct {
+	clockwork.Clock
+	r *gocronReplica
+}
+
+func (c gocronClock) Now() time.Time { return time.Now().Add(c.r.skew) }
+
+func (c gocronClock) AfterFunc(d time.Duration, fire func()) clockwork.Timer {
+	r, tick := c.r, c.Now().Add(d)
+	return c.Clock.AfterFunc(d+time.Microsecond, func() { // gocron repeats a tick that is not past
+		r.awaitThaw()
+		r.mu.Lock()
+		r.fired[tick.Nanosecond()] = append(r.fired[tick.Nanosecond()], tick)
+		r.mu.Unlock()
+		fire()
+	})
+}
+
+func (r *gocronReplica) awaitThaw() { time.Sleep(time.Until(r.frozen.Load()[1])) }
+
+// IsLeader passes gocron's question on, and records a yes as a run.
+func (r *gocronReplica) IsLeader(ctx context.Context) error {
+	tick := r.takeTick(ctx.Value(jobIndexKey{}).(int))
+	r.awaitThaw()
+	asked := time.Now()
+	err := r.elector.IsLeader(ctx)
+	if r.awaitThaw(); r.dead.Load() {
+		return context.Canceled
+	}
+	r.scene.trace.Printf(r.name, "asked %v ago for %s: %v", time.Since(asked), tickName(tick), err)
+	if err == nil {
+		r.scene.recordRun(tick, r.name)
+	}
+	return err
+}
+
+// takeTick returns the tick for which gocron asks. Only LimitModeWait keeps more than the newest.
+func (r *gocronReplica) takeTick(job int) time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	fired, mode := r.fired[job], r.scene.limitMode
+	if r.scene.limit == 0 {
+		mode = r.scene.jobs[job].singleton
+	}
+	if mode != gocron.LimitModeWait {
+		fired = fired[len(fired)-1:]
+	}
+	r.fired[job] = fired[1:]
+	return fired[0]
+}
+
+// addCuts changes the number of reasons why the replica reaches no node.
+func (r *gocronReplica) addCuts(n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.cuts += n
+	for _, l := range r.links {
+		l.Faults().Partition(r.cuts > 0)
+	}
+}
+
+func (r *gocronReplica) cut(d time.Duration) {
+	r.addCuts(1)
+	time.AfterFunc(d, func() { r.addCuts(-1) })
+}
+
+func (r *gocronReplica) freeze(d time.Duration) {
+	if now := time.Now(); now.After(r.frozen.Load()[1]) {
+		r.frozen.Store(&[2]time.Time{now, now.Add(d)})
+		r.cut(d)
+	}
+}
+
+func (r *gocronReplica) crash() {
+	r.dead.Store(true)
+	r.addCuts(1)
+	go r.stop(0)
+}
+
+// stop shuts gocron down, and closes the Elector after drain.
+func (r *gocronReplica) stop(drain time.Duration) {
+	r.awaitThaw()
+	_ = r.scheduler.Shutdown() // a long run makes it time out
+	time.Sleep(drain)
+	_ = r.elector.Close()
+	_ = r.client.Close()
+}
