@@ -121,11 +121,13 @@ func (l *loop) moveTo(ctx context.Context, from Checkpoint, d decision) time.Tim
 		l.noteProblem(d.at, causeDatabase, err.Error())
 		return l.now().Add(minPoll).Round(minPoll)
 	}
-	if d.action == adopt {
+	switch p := l.plan(); d.action {
+	case adopt:
 		l.warn("schedule: checkpoint moved past ticks that ran without WithExactlyOnce;"+
-			" finish the deploy", "from", l.plan().ended(from), "through", l.plan().ended(d.to))
-	} else if p := l.plan(); d.action == enable && p.dropsTicks(from) {
-		l.logDrop(p, from, p.ended(d.to))
+			" finish the deploy", "from", p.ended(from), "through", p.ended(d.to))
+	case enable:
+		l.warn("schedule: row is enabled again, and no tick covers the time before its Since;"+
+			" backfill it if it is needed", "from", p.ended(from), "through", p.ended(d.to))
 	}
 	l.justRead = true
 	return atOnce

@@ -147,7 +147,7 @@ func TestRowIsBilledOnlyWhileItIsEnabled(t *testing.T) {
 		want      string
 		gaps      int
 	}{
-		"absent for ticks":     {nil, 35, false, "5-10 35-40", 2},
+		"absent for ticks":     {nil, 35, false, "5-10 35-40", 1},
 		"while no replica ran": {nil, 35, true, "5-10 35-40", 1},
 		"absent between ticks": {nil, 15, false, "5-10 15-20", 1},
 		"only invalid":         {gocron.CronJob("typo", false), 15, false, "5-10 10-20", 0},
@@ -167,7 +167,7 @@ func TestRowIsBilledOnlyWhileItIsEnabled(t *testing.T) {
 				s.deploy()
 				until(c.back + 6)
 				s.wantPeriods("bill", c.want)
-				s.wantLog(c.gaps, `Since.* from=\S+00:10:00.000Z through=\S+5:00.000Z`)
+				s.wantLog(c.gaps, `WARN.*Since.* from=\S+00:10:00.000Z through=\S+5:00.000Z`)
 			})
 		})
 	}
