@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -81,7 +82,7 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 	defer func() {
 		var stack []byte
 		if v := recover(); v != nil {
-			event.Err = errors.New("schedule: run panicked: " + safetext.Text(fmt.Sprint(v)))
+			event.Err = errors.New(ledger.Panicked + safetext.Text(fmt.Sprint(v)))
 			stack = panicStack(v)
 		}
 		event.Took = time.Since(began)

@@ -71,7 +71,9 @@
 // TestExactlyOnce gives a job of Add, a row and reminders WithExactlyOnce, on one node and on three,
 // for 20 minutes. Besides the faults above, all nodes lose their data, the database fails, replicas
 // freeze and crash around COMMIT, and spreads change. It excuses nothing: after the faults end,
-// each tick has committed once, in order.
+// each tick has committed once, in order, although failovers lose the last commits. Three more rows
+// are renamed, edited, disabled, skipped and backfilled, or lose the option for a while. Their
+// periods must not overlap, and each gap must end at such an act and be in the log.
 //
 // TestElectors simulates five replicas that ask an Elector at every tick, and that resign, crash
 // and freeze close to ticks. It simulates 15 minutes with each of a few seeds.
