@@ -6,11 +6,13 @@
 // users have:
 //
 //	api.txt          the exported API, one line per symbol, with exact types
-//	names.go         a file that uses each of these symbols from outside the module
 //	quorum.go        optional, not generated: what a program could use of package quorum
 //	surface.txt      flags, exit codes, JSON keys, metrics, labels, alerts and HTTP routes
 //	node-1.rdb ...   the data that a crashed service left on three nodes
 //	record.json      what the tests need to know about that data
+//
+// testdata/names.go uses each symbol of the newest release from outside the module. That includes
+// the symbols of all earlier releases.
 //
 // "make promise RELEASE=..." creates the directory for a new release. testdata/program is a user's
 // program, shared by all releases. Its main.go, built with the release, writes the data. Its tests

@@ -106,7 +106,7 @@ var build = sync.OnceValues(func() (p Programs, err error) {
 	if err != nil {
 		return p, err
 	}
-	for _, file := range files {
+	for _, file := range append(files, "testdata/names.go") {
 		if filepath.Base(filepath.Dir(file)) == "program" {
 			continue
 		}

@@ -24,7 +24,7 @@ type version struct {
 
 var releases = []version{
 	{"101c196", false, false}, {"3c012aa", true, false}, {"d8a50c4", true, false},
-	{"402d2d71", true, true},
+	{"402d2d71", true, true}, {"e8ea8293", true, true},
 }
 
 // build builds the replica with the library and the go.mod of the release.
@@ -49,7 +49,7 @@ func TestReleasedReplicasBesideNewOnesRunNoTickTwice(t *testing.T) {
 			t.Run(old.commit, func(t *testing.T) {
 				older := old.build(t)
 				var both sync.WaitGroup
-				if slices.Contains(releases[len(releases)-2:], old) {
+				if slices.Contains(releases[2:], old) {
 					both.Go(func() { t.Run("rolling", func(t *testing.T) { roll(t, old, older, newer) }) })
 				}
 				defer both.Wait()

@@ -67,7 +67,7 @@ func record(release string) error {
 		return errors.Join(err, os.RemoveAll(dir))
 	}
 	log.Print("made ", dir)
-	return nil
+	return os.Rename(filepath.Join(dir, "names.go"), filepath.Join(here, "testdata", "names.go"))
 }
 
 // extract puts the files of a release into a directory.

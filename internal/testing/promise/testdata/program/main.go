@@ -74,6 +74,9 @@ func leave(ctx context.Context, addrs []string) (*Record, error) {
 		return nil, err
 	}
 	r := &Record{Tokens: map[string]uint64{}}
+	if err := leaveCheckpointedTicks(ctx, client); err != nil {
+		return nil, err
+	}
 	if err := leaveRows(ctx, client); err != nil {
 		return nil, err
 	}
@@ -124,7 +127,7 @@ func addHistories(scheduler *schedule.Scheduler) error {
 		schedule.WithCatchUp(3, time.Hour))
 	_, skipped := scheduler.Add("slow", often,
 		func(context.Context, schedule.Tick) error { time.Sleep(15 * time.Second); return nil })
-	_, yearly := scheduler.Add("yearly", gocron.CronJob("0 3 1 7 *", false), succeed)
+	_, yearly := scheduler.Add("yearly", gocron.CronJob("0 3 LW 7 *", false), succeed)
 	_, paused := scheduler.Add(pausedJob, often, succeed)
 	return errors.Join(done, failed, skipped, yearly, paused)
 }

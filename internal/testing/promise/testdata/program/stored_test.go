@@ -27,7 +27,7 @@ func readStored(t *testing.T) *stored {
 	t.Helper()
 	s := &stored{addrs: strings.Fields(os.Getenv("NODES")), command: os.Getenv("COMMAND")}
 	if len(s.addrs) == 0 {
-		t.Skip("no nodes with data in NODES")
+		t.Fatal("no nodes with data in NODES")
 	}
 	content, err := os.ReadFile(os.Getenv("RECORD"))
 	if err != nil {

@@ -104,6 +104,8 @@ func TestSurfaceOfTheCommand(t *testing.T) {
 	all.run("why", "why", "report", tick)
 	all.run("why, unknown job", "why", "other", tick)
 	all.run("why, bad time", "why", "report", "noon")
+	all.run("jobs, filtered", "jobs", "-match", "report", "-status", "failed")
+	all.run("rerun-all, dry run", "rerun-all", "-status", "failed", "-since", "1h")
 	all.observeActions("report", tick)
 	stop()
 	all.run("forget", "forget", "report")

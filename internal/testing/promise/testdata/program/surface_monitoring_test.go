@@ -21,6 +21,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
 	"github.com/quorumlock/quorumlock/schedule/otelquorumlock"
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
@@ -47,6 +48,8 @@ func TestSurfaceOfMonitoring(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		scheduler := deploy(t, client, telemetry)
 		defer func() { must(t, scheduler.Shutdown(context.Background())) }()
+		_, err = telemetry.WatchJobs(scheduler)
+		must(t, err)
 
 		observeRoutes(scheduler)
 		observeControls(scheduler)
@@ -58,6 +61,7 @@ func TestSurfaceOfMonitoring(t *testing.T) {
 // deploy starts a scheduler and lets it run for a few minutes.
 func deploy(t *testing.T, c *redlock.Client, otel *otelquorumlock.Telemetry) *schedule.Scheduler {
 	scheduler, err := schedule.New(c, schedule.WithObserver(otel.Ticks()),
+		schedule.WithCheckpoints(checkpointtest.New()),
 		schedule.WithConcurrency(10), sourceOf(schedule.Job{Name: "invalid"}))
 	must(t, err)
 	for name, run := range map[string]func(context.Context, schedule.Tick) error{
@@ -68,6 +72,10 @@ func deploy(t *testing.T, c *redlock.Client, otel *otelquorumlock.Telemetry) *sc
 		_, err := scheduler.Add(name, gocron.CronJob("* * * * *", false), otel.Run(run))
 		must(t, err)
 	}
+	_, err = scheduler.Add("owing", gocron.CronJob("* * * * *", false),
+		func(context.Context, schedule.Tick) error { return errors.New("card declined") },
+		schedule.WithExactlyOnce())
+	must(t, err)
 	scheduler.Start()
 	time.Sleep(4*time.Minute + 30*time.Second)
 	return scheduler
@@ -123,6 +131,10 @@ func observeControls(s *schedule.Scheduler) {
 		observe("route POST /?job=report with %s: %d", form, request(page, "POST /?job=report", form).Code)
 		synctest.Wait()
 	}
+	// The job still owes its later ticks.
+	owed := time.Now().UTC().Truncate(time.Minute).Add(-2 * time.Minute).Format(time.RFC3339)
+	observe("route POST /?job=owing with do=skip: %d", request(page, "POST /?job=owing", "do=skip&at="+owed).Code)
+	synctest.Wait()
 }
 
 var (

@@ -1,16 +1,19 @@
 package main
 
-// All that d8a50c4 exported, with the types it had.
+// All that e8ea8293 exported, with the types it had.
 
 import (
 	context "context"
+	database_sql "database/sql"
 	github_com_go_co_op_gocron_v2 "github.com/go-co-op/gocron/v2"
 	github_com_go_redsync_redsync_v4_redis "github.com/go-redsync/redsync/v4/redis"
 	redlock "github.com/quorumlock/quorumlock/redlock"
 	redlock_redlocktest "github.com/quorumlock/quorumlock/redlock/redlocktest"
 	redlock_redsyncpool "github.com/quorumlock/quorumlock/redlock/redsyncpool"
 	schedule "github.com/quorumlock/quorumlock/schedule"
+	schedule_checkpointtest "github.com/quorumlock/quorumlock/schedule/checkpointtest"
 	schedule_otelquorumlock "github.com/quorumlock/quorumlock/schedule/otelquorumlock"
+	schedule_sqlcheckpoint "github.com/quorumlock/quorumlock/schedule/sqlcheckpoint"
 	schedule_status "github.com/quorumlock/quorumlock/schedule/status"
 	github_com_redis_go_redis_v9 "github.com/redis/go-redis/v9"
 	go_opentelemetry_io_otel_metric "go.opentelemetry.io/otel/metric"
@@ -41,7 +44,11 @@ var _ schedule.Fate = schedule.FateTaken
 var _ schedule.Fate = schedule.FateUnknown
 var _ schedule.Overlap = schedule.OverlapAllow
 var _ schedule.Overlap = schedule.OverlapSkip
+var _ schedule.Overlap = schedule.OverlapWait
 var _ = schedule_otelquorumlock.ScopeName
+var _ schedule_sqlcheckpoint.Dialect = schedule_sqlcheckpoint.MySQL
+var _ schedule_sqlcheckpoint.Dialect = schedule_sqlcheckpoint.PostgreSQL
+var _ schedule_sqlcheckpoint.Dialect = schedule_sqlcheckpoint.SQLite
 var _ = redlock.Config{Addrs: *new([]string)}
 var _ = redlock.Config{Clients: *new([]*github_com_redis_go_redis_v9.Client)}
 var _ = redlock.Config{Clusters: *new([]*github_com_redis_go_redis_v9.ClusterClient)}
@@ -55,8 +62,10 @@ var _ = redlock.Config{MaxTTL: *new(time.Duration)}
 var _ = redlock.Config{NodeTimeout: *new(time.Duration)}
 var _ = redlock.Config{Observer: *new(*redlock.Observer)}
 var _ = redlock.Config{Prefix: *new(string)}
+var _ = redlock.Config{Redis: *new([]github_com_redis_go_redis_v9.UniversalClient)}
 var _ = redlock.Config{RenewEvery: *new(time.Duration)}
 var _ = redlock.Config{TTL: *new(time.Duration)}
+var _ = redlock.Config{TrustAOF: *new(bool)}
 var _ = redlock.Config{TrustReplicas: *new(bool)}
 var _ = redlock.Event{Err: *new(error)}
 var _ = redlock.Event{Held: *new(time.Duration)}
@@ -77,6 +86,7 @@ var _ = redlock.NodeList{Off: *new([]string)}
 var _ = redlock.NodeList{Same: *new(bool)}
 var _ = redlock.NodeList{Shared: *new(int)}
 var _ = redlock.NodeList{Unsafe: *new(bool)}
+var _ = redlock.NodeList{UnsafeWith: *new([]string)}
 var _ = redlock.NodeLock{Err: *new(error)}
 var _ = redlock.NodeLock{Holder: *new(string)}
 var _ = redlock.NodeLock{Node: *new(string)}
@@ -122,12 +132,29 @@ var _ = redlock.Status{Remaining: *new(time.Duration)}
 var _ = redlock.Status{Token: *new(uint64)}
 var _ = redlock.Status{Votes: *new(int)}
 var _ = redlock.Status{Waiters: *new(int)}
+var _ = schedule.CheckResult{Description: *new(string)}
+var _ = schedule.CheckResult{Next: *new([]time.Time)}
+var _ = schedule.CheckResult{Warnings: *new([]string)}
+var _ = schedule.Checkpoint{Done: *new(time.Time)}
+var _ = schedule.Checkpoint{Next: *new(time.Time)}
 var _ = schedule.History{Job: *new(string)}
 var _ = schedule.History{Pause: *new(schedule.PauseRecord)}
 var _ = schedule.History{Since: *new(time.Time)}
 var _ = schedule.History{Ticks: *new([]schedule.TickRecord)}
+var _ = schedule.InputError{Reason: *new(string)}
+var _ = schedule.Job{Name: *new(string)}
+var _ = schedule.Job{Options: *new([]schedule.JobOption)}
+var _ = schedule.Job{Run: *new(func(context.Context, schedule.Tick) error)}
+var _ = schedule.Job{Since: *new(time.Time)}
+var _ = schedule.Job{When: *new(github_com_go_co_op_gocron_v2.JobDefinition)}
+var _ = schedule.JobInfo{ExactlyOnce: *new(bool)}
 var _ = schedule.JobInfo{Name: *new(string)}
 var _ = schedule.JobInfo{Next: *new(time.Time)}
+var _ = schedule.JobInfo{Owed: *new(time.Time)}
+var _ = schedule.JobInfo{OwedCause: *new(string)}
+var _ = schedule.JobInfo{OwedError: *new(string)}
+var _ = schedule.JobInfo{OwedSince: *new(time.Time)}
+var _ = schedule.JobInfo{OwedTicks: *new(int)}
 var _ = schedule.JobInfo{Running: *new(bool)}
 var _ = schedule.JobInfo{Schedule: *new(string)}
 var _ = schedule.JobInfo{Tags: *new([]string)}
@@ -153,6 +180,7 @@ var _ = schedule.Tick{Attempt: *new(int)}
 var _ = schedule.Tick{Job: *new(string)}
 var _ = schedule.Tick{Manual: *new(bool)}
 var _ = schedule.Tick{Missed: *new(bool)}
+var _ = schedule.Tick{Previous: *new(time.Time)}
 var _ = schedule.Tick{Rerun: *new(bool)}
 var _ = schedule.Tick{Retry: *new(int)}
 var _ = schedule.Tick{Token: *new(uint64)}
@@ -165,21 +193,31 @@ var _ = schedule.TickEvent{Tick: *new(schedule.Tick)}
 var _ = schedule.TickEvent{Took: *new(time.Duration)}
 var _ = schedule.TickEvent{Votes: *new(int)}
 var _ = schedule.TickRecord{Began: *new(time.Time)}
+var _ = schedule.TickRecord{DroppedBy: *new(string)}
 var _ = schedule.TickRecord{Err: *new(string)}
+var _ = schedule.TickRecord{FailedCalls: *new(int)}
 var _ = schedule.TickRecord{Fate: *new(schedule.Fate)}
+var _ = schedule.TickRecord{NextRetry: *new(time.Time)}
 var _ = schedule.TickRecord{Nodes: *new(int)}
 var _ = schedule.TickRecord{Replica: *new(string)}
 var _ = schedule.TickRecord{Tick: *new(schedule.Tick)}
 var _ = schedule.TickRecord{Took: *new(time.Duration)}
+var _ = schedule.TickRecord{Waiting: *new(bool)}
+var _ = schedule.TickRecord{WaitsForRun: *new(bool)}
+var _ = schedule_sqlcheckpoint.Config{Dialect: *new(schedule_sqlcheckpoint.Dialect)}
+var _ = schedule_sqlcheckpoint.Config{Isolation: *new(database_sql.IsolationLevel)}
+var _ = schedule_sqlcheckpoint.Config{Table: *new(string)}
 var _ func(cfg redlock.Config) (*redlock.Client, error) = redlock.New
 var _ func(d time.Duration) redlock.LockOption = redlock.WithMaxHold
 var _ func(d time.Duration) redlock.LockOption = redlock.WithMinHold
 var _ func(ttl time.Duration) redlock.LockOption = redlock.WithTTL
 var _ func() redlock.LockOption = redlock.WithoutRenewal
+var _ func() (restore func()) = redlock_redlocktest.DisableRestartGuard
 var _ func(t redlock_redlocktest.TB, n int) *redlock_redlocktest.Quorum = redlock_redlocktest.Start
 var _ func(clients ...*github_com_redis_go_redis_v9.Client) ([]github_com_go_redsync_redsync_v4_redis.Pool, error) = redlock_redsyncpool.New
 var _ func(c *redlock.Client) []github_com_go_redsync_redsync_v4_redis.Pool = redlock_redsyncpool.Pools
 var _ func(ctx context.Context, c *redlock.Client, job string) error = schedule.Cancel
+var _ func(ctx context.Context, c *redlock.Client, job string) (dropped []schedule.Tick, err error) = schedule.DropCatchUp
 var _ func(ctx context.Context, c *redlock.Client, job string) error = schedule.Forget
 var _ func(c *redlock.Client, opts ...schedule.Option) (*schedule.Scheduler, error) = schedule.New
 var _ func(c *redlock.Client, name string, opts ...schedule.ElectorOption) (*schedule.Elector, error) = schedule.NewElector
@@ -188,6 +226,7 @@ var _ func(ctx context.Context, c *redlock.Client, job string, reason string) er
 var _ func(err error) error = schedule.Permanent
 var _ func(ctx context.Context, c *redlock.Client, job string) (schedule.History, error) = schedule.ReadHistory
 var _ func(ctx context.Context, c *redlock.Client) ([]schedule.JobRecord, error) = schedule.ReadJobs
+var _ func(ctx context.Context, c *redlock.Client) error = schedule.Refresh
 var _ func(ctx context.Context, c *redlock.Client, job string, at time.Time) (tick schedule.Tick, err error) = schedule.Rerun
 var _ func(ctx context.Context, c *redlock.Client, job string) error = schedule.Resume
 var _ func(ctx context.Context, c *redlock.Client, job string) (tick schedule.Tick, err error) = schedule.Trigger
@@ -195,6 +234,9 @@ var _ func(ctx context.Context, c *redlock.Client, job string, at time.Time) (sc
 var _ func(attempts int) schedule.JobOption = schedule.WithAttempts
 var _ func(last int, within time.Duration) schedule.JobOption = schedule.WithCatchUp
 var _ func() schedule.JobOption = schedule.WithCatchUpAfterRestart
+var _ func(store schedule.CheckpointStore) schedule.Option = schedule.WithCheckpoints
+var _ func(n int) schedule.Option = schedule.WithConcurrency
+var _ func() schedule.JobOption = schedule.WithExactlyOnce
 var _ func(opts ...github_com_go_co_op_gocron_v2.SchedulerOption) schedule.Option = schedule.WithGocron
 var _ func(d time.Duration) schedule.GraceOption = schedule.WithGrace
 var _ func(d time.Duration) schedule.ElectorOption = schedule.WithGuard
@@ -207,16 +249,24 @@ var _ func(observer *schedule.Observer) schedule.Option = schedule.WithObserver
 var _ func(f func(leading bool)) schedule.ElectorOption = schedule.WithOnChange
 var _ func(overlap schedule.Overlap) schedule.JobOption = schedule.WithOverlap
 var _ func(retries int, backoff time.Duration) schedule.JobOption = schedule.WithRetry
+var _ func(err error) schedule.JobOption = schedule.WithRowError
+var _ func(s schedule.Source, every time.Duration) schedule.Option = schedule.WithSource
 var _ func(d time.Duration) schedule.LockerOption = schedule.WithSpacing
+var _ func(d time.Duration) schedule.JobOption = schedule.WithSpread
 var _ func(t time.Time) schedule.JobOption = schedule.WithStartAt
 var _ func(t time.Time) schedule.JobOption = schedule.WithStopAt
 var _ func(tags ...string) schedule.JobOption = schedule.WithTags
 var _ func(d time.Duration) schedule.JobOption = schedule.WithTimeout
+var _ func(zone *time.Location) schedule.JobOption = schedule.WithZone
+var _ func() *schedule_checkpointtest.Store = schedule_checkpointtest.New
+var _ func(ctx context.Context, effect func()) error = schedule_checkpointtest.OnCommit
 var _ func(opts ...schedule_otelquorumlock.Option) (*schedule_otelquorumlock.Telemetry, error) = schedule_otelquorumlock.New
 var _ func(logger *log_slog.Logger) schedule_otelquorumlock.Option = schedule_otelquorumlock.WithLogger
 var _ func(provider go_opentelemetry_io_otel_metric.MeterProvider) schedule_otelquorumlock.Option = schedule_otelquorumlock.WithMeterProvider
 var _ func(provider go_opentelemetry_io_otel_trace.TracerProvider) schedule_otelquorumlock.Option = schedule_otelquorumlock.WithTracerProvider
 var _ func() schedule_otelquorumlock.Option = schedule_otelquorumlock.WithoutErrors
+var _ func(db *database_sql.DB, c schedule_sqlcheckpoint.Config) (*schedule_sqlcheckpoint.Store, error) = schedule_sqlcheckpoint.New
+var _ func(ctx context.Context) *database_sql.Tx = schedule_sqlcheckpoint.Tx
 var _ func(s *schedule.Scheduler) net_http.Handler = schedule_status.Health
 var _ func(s *schedule.Scheduler) net_http.Handler = schedule_status.Metrics
 var _ func(s *schedule.Scheduler, opts ...schedule_status.PageOption) net_http.Handler = schedule_status.Page
@@ -229,18 +279,22 @@ var _ func(*redlock.Client, context.Context, ...string) error = (*redlock.Client
 var _ func(*redlock.Client) time.Duration = (*redlock.Client).ClockOffset
 var _ func(*redlock.Client) error = (*redlock.Client).Close
 var _ func(*redlock.Client, context.Context, string, func(context.Context, *redlock.Lock) error, ...redlock.LockOption) error = (*redlock.Client).Do
+var _ func(*redlock.Client, context.Context, []string, func(context.Context, []*redlock.Lock) error, ...redlock.LockOption) error = (*redlock.Client).DoAll
 var _ func(*redlock.Client, context.Context, string) (redlock.Status, error) = (*redlock.Client).Inspect
 var _ func(*redlock.Client, context.Context) ([]redlock.NodeList, error) = (*redlock.Client).Lists
 var _ func(*redlock.Client, context.Context, string, ...redlock.LockOption) (*redlock.Lock, error) = (*redlock.Client).Lock
 var _ func(*redlock.Client, context.Context) []redlock.NodeStatus = (*redlock.Client).Nodes
+var _ func(*redlock.Client) string = (*redlock.Client).Prefix
 var _ func(*redlock.Client, context.Context, string, ...redlock.LockOption) (*redlock.Lock, error) = (*redlock.Client).Resume
 var _ func(*redlock.Client, context.Context) error = (*redlock.Client).Shutdown
 var _ func(*redlock.Client) string = (*redlock.Client).String
 var _ func(*redlock.Client, context.Context, string, func(context.Context, *redlock.Lock) error, ...redlock.LockOption) error = (*redlock.Client).TryDo
+var _ func(*redlock.Client, context.Context, []string, func(context.Context, []*redlock.Lock) error, ...redlock.LockOption) error = (*redlock.Client).TryDoAll
 var _ func(*redlock.Client, context.Context, string, ...redlock.LockOption) (*redlock.Lock, error) = (*redlock.Client).TryLock
 var _ func(*redlock.Lock) context.Context = (*redlock.Lock).Context
 var _ func(*redlock.Lock) (string, error) = (*redlock.Lock).Detach
 var _ func(*redlock.Lock, context.Context) error = (*redlock.Lock).Extend
+var _ func(*redlock.Lock, context.Context, time.Duration) error = (*redlock.Lock).ExtendFor
 var _ func(*redlock.Lock) <-chan struct{} = (*redlock.Lock).Lost
 var _ func(*redlock.Lock) string = (*redlock.Lock).Name
 var _ func(*redlock.Lock) time.Duration = (*redlock.Lock).Remaining
@@ -272,18 +326,36 @@ var _ func(*schedule.Elector) error = (*schedule.Elector).Close
 var _ func(*schedule.Elector, context.Context) error = (*schedule.Elector).IsLeader
 var _ func(*schedule.Elector, context.Context) (schedule.Leader, error) = (*schedule.Elector).Leader
 var _ func(*schedule.Elector, context.Context) error = (*schedule.Elector).Resign
+var _ func(*schedule.InputError) string = (*schedule.InputError).Error
+var _ func(*schedule.InputError) error = (*schedule.InputError).Unwrap
 var _ func(*schedule.Locker, github_com_go_co_op_gocron_v2.Scheduler) error = (*schedule.Locker).Bind
 var _ func(*schedule.Locker, context.Context, string) (github_com_go_co_op_gocron_v2.Lock, error) = (*schedule.Locker).Lock
 var _ func(*schedule.Scheduler, string, github_com_go_co_op_gocron_v2.JobDefinition, func(context.Context, schedule.Tick) error, ...schedule.JobOption) (github_com_go_co_op_gocron_v2.Job, error) = (*schedule.Scheduler).Add
+var _ func(*schedule.Scheduler, schedule.Job, int) (schedule.CheckResult, error) = (*schedule.Scheduler).Check
 var _ func(*schedule.Scheduler) []schedule.JobInfo = (*schedule.Scheduler).Jobs
+var _ func(*schedule.Scheduler, schedule.Job, int) (string, []time.Time, error) = (*schedule.Scheduler).Preview
 var _ func(*schedule.Scheduler, string) error = (*schedule.Scheduler).Remove
 var _ func(*schedule.Scheduler, context.Context) error = (*schedule.Scheduler).Shutdown
+var _ func(*schedule.Scheduler, context.Context, string, time.Time) error = (*schedule.Scheduler).Skip
 var _ func(*schedule.Scheduler) = (*schedule.Scheduler).Start
+var _ func(*schedule_checkpointtest.Store, context.Context, string, schedule.Checkpoint, schedule.Checkpoint, func(context.Context) error) error = (*schedule_checkpointtest.Store).Advance
+var _ func(*schedule_checkpointtest.Store, error) = (*schedule_checkpointtest.Store).Fail
+var _ func(*schedule_checkpointtest.Store, string) (schedule.Checkpoint, bool) = (*schedule_checkpointtest.Store).Get
+var _ func(*schedule_checkpointtest.Store, context.Context, map[string]schedule.Checkpoint) (map[string]schedule.Checkpoint, error) = (*schedule_checkpointtest.Store).Load
+var _ func(*schedule_checkpointtest.Store, string, schedule.Checkpoint) = (*schedule_checkpointtest.Store).Set
 var _ func(*schedule_otelquorumlock.Telemetry) *redlock.Observer = (*schedule_otelquorumlock.Telemetry).Locks
 var _ func(*schedule_otelquorumlock.Telemetry, func(context.Context, schedule.Tick) error) func(context.Context, schedule.Tick) error = (*schedule_otelquorumlock.Telemetry).Run
 var _ func(*schedule_otelquorumlock.Telemetry) *schedule.Observer = (*schedule_otelquorumlock.Telemetry).Ticks
 var _ func(*schedule_otelquorumlock.Telemetry, *redlock.Client) (go_opentelemetry_io_otel_metric.Registration, error) = (*schedule_otelquorumlock.Telemetry).Watch
+var _ func(*schedule_otelquorumlock.Telemetry, *schedule.Scheduler) (go_opentelemetry_io_otel_metric.Registration, error) = (*schedule_otelquorumlock.Telemetry).WatchJobs
+var _ func(*schedule_sqlcheckpoint.Store, context.Context, string, schedule.Checkpoint, schedule.Checkpoint, func(context.Context) error) error = (*schedule_sqlcheckpoint.Store).Advance
+var _ func(*schedule_sqlcheckpoint.Store, context.Context) error = (*schedule_sqlcheckpoint.Store).CreateTable
+var _ func(*schedule_sqlcheckpoint.Store, context.Context, map[string]schedule.Checkpoint) (map[string]schedule.Checkpoint, error) = (*schedule_sqlcheckpoint.Store).Load
+var _ func(*schedule_sqlcheckpoint.Store) int = (*schedule_sqlcheckpoint.Store).MaxTransactions
+var _ func(*schedule_sqlcheckpoint.Store) string = (*schedule_sqlcheckpoint.Store).Schema
 var _ func(*schedule.Fate) string = (*schedule.Fate).String
+var _ func(*schedule.Tick) string = (*schedule.Tick).Key
+var _ func(*schedule.Tick) time.Time = (*schedule.Tick).Local
 var _ func(*schedule.TickRecord) string = (*schedule.TickRecord).String
 var _ = *new(redlock.Client)
 var _ = *new(redlock.Config)
@@ -308,12 +380,19 @@ var _ = redlock_redlocktest.Node{} == redlock_redlocktest.Node{}
 var _ = *new(redlock_redlocktest.Node)
 var _ = *new(redlock_redlocktest.Quorum)
 var _ = *new(redlock_redlocktest.TB)
+var _ = *new(schedule.CheckResult)
+var _ = schedule.Checkpoint{} == schedule.Checkpoint{}
+var _ = *new(schedule.Checkpoint)
+var _ = *new(schedule.CheckpointStore)
 var _ = *new(schedule.Elector)
 var _ = *new(schedule.ElectorOption)
 var _ = *new(schedule.Fate)
 var _ = schedule.GraceOption{} == schedule.GraceOption{}
 var _ = *new(schedule.GraceOption)
 var _ = *new(schedule.History)
+var _ = schedule.InputError{} == schedule.InputError{}
+var _ = *new(schedule.InputError)
+var _ = *new(schedule.Job)
 var _ = *new(schedule.JobInfo)
 var _ = *new(schedule.JobOption)
 var _ = schedule.JobRecord{} == schedule.JobRecord{}
@@ -328,14 +407,21 @@ var _ = *new(schedule.Overlap)
 var _ = schedule.PauseRecord{} == schedule.PauseRecord{}
 var _ = *new(schedule.PauseRecord)
 var _ = *new(schedule.Scheduler)
+var _ = *new(schedule.Source)
 var _ = schedule.Tick{} == schedule.Tick{}
 var _ = *new(schedule.Tick)
 var _ = schedule.TickEvent{} == schedule.TickEvent{}
 var _ = *new(schedule.TickEvent)
 var _ = schedule.TickRecord{} == schedule.TickRecord{}
 var _ = *new(schedule.TickRecord)
+var _ = *new(schedule_checkpointtest.Store)
 var _ = *new(schedule_otelquorumlock.Option)
 var _ = *new(schedule_otelquorumlock.Telemetry)
+var _ = schedule_sqlcheckpoint.Config{} == schedule_sqlcheckpoint.Config{}
+var _ = *new(schedule_sqlcheckpoint.Config)
+var _ = *new(schedule_sqlcheckpoint.Dialect)
+var _ = schedule_sqlcheckpoint.Store{} == schedule_sqlcheckpoint.Store{}
+var _ = *new(schedule_sqlcheckpoint.Store)
 var _ = *new(schedule_status.PageOption)
 var _ error = redlock.ErrClosed
 var _ error = redlock.ErrHeld
