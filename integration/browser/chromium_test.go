@@ -14,6 +14,8 @@ import (
 	"github.com/go-rod/rod/lib/input"
 	"github.com/go-rod/rod/lib/launcher"
 	"github.com/go-rod/rod/lib/proto"
+
+	"github.com/quorumlock/quorumlock/internal/testing/missing"
 )
 
 // timeout bounds every wait. It is long because the machine may be overloaded.
@@ -30,10 +32,7 @@ type tab struct {
 func openTab(t *testing.T) tab {
 	binary, err := exec.LookPath("chromium")
 	if err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(err)
-		}
-		t.Skip("no chromium; .ci/integration-browser installs it")
+		missing.Skip(t, "no chromium; .ci/integration-browser installs it")
 	}
 	proxy := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(proxy.Close)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/loopback"
+	"github.com/quorumlock/quorumlock/internal/testing/missing"
 )
 
 // timeout bounds every wait. The longest alert delay under test is "for: 1m".
@@ -40,10 +41,7 @@ type prometheus struct {
 func require(t *testing.T, program string) {
 	t.Helper()
 	if _, err := exec.LookPath(program); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(err)
-		}
-		t.Skipf("%v; make integration SUITE=monitoring sets it up", err)
+		missing.Skip(t, err.Error()+"; make integration SUITE=monitoring sets it up")
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/quorumlock/quorumlock/internal/testing/missing"
 )
 
 func TestTestServersSilenceTheGoRedisLog(t *testing.T) {
@@ -36,14 +38,15 @@ printf 'ok  \tother\t1s\n'
 func TestMakeTestPrintsAFailureLast(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("bash"); err != nil {
-		t.Skip(err)
+		missing.Skip(t, err)
 	}
 	bin := t.TempDir()
 	if err := os.WriteFile(filepath.Join(bin, "go"), []byte(fakeGo), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	for failing, suite := range map[string]string{
-		"-short -p": "quick", "-race -p": "all", "40m -p": "all", "40m -cpu 1": "all", "-race -cpu 1": "all",
+		"-short -p": "quick", "-race -p": "all", "40m -p": "all", "-coverprofile": "all",
+		"40m -cpu 1": "all", "-race -cpu 1": "all",
 	} {
 		cmd := exec.CommandContext(t.Context(), "bash", "../../../.ci/test", suite)
 		// The script finds a server and a compiler, so it installs nothing.

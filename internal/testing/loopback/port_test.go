@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/quorumlock/quorumlock/internal/testing/loopback"
+	"github.com/quorumlock/quorumlock/internal/testing/missing"
 )
 
 func reserve(t *testing.T) *loopback.Port {
@@ -57,7 +58,7 @@ func TestReservedPortRefusesConnections(t *testing.T) {
 func TestNoOutgoingConnectionIsGivenAReservedPort(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
-		t.Skip("only Linux can reserve a port")
+		missing.Skip(t, "only Linux can reserve a port")
 	}
 	p := reserve(t)
 	l, err := net.Listen("tcp4", "127.0.0.1:0")

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/quorumlock/quorumlock/internal/testing/long"
+	"github.com/quorumlock/quorumlock/internal/testing/missing"
 	_ "github.com/quorumlock/quorumlock/internal/testing/quiet" // disables the go-redis log
 )
 
@@ -68,10 +69,10 @@ func Require(tb testing.TB) {
 // skip skips a test because something is missing, or fails it as described at Require.
 func skip(tb testing.TB, err error) {
 	tb.Helper()
-	if os.Getenv("CI") == "true" || os.Getenv("QUORUMLOCK_REQUIRE_REDIS") == "1" {
-		tb.Fatalf("skipping is not allowed (CI=true or QUORUMLOCK_REQUIRE_REDIS=1): %v", err)
+	if os.Getenv("QUORUMLOCK_REQUIRE_REDIS") == "1" {
+		tb.Fatalf("skipping is not allowed (QUORUMLOCK_REQUIRE_REDIS=1): %v", err)
 	}
-	tb.Skip(err)
+	missing.Skip(tb, err)
 }
 
 func mayBeMissing(err error) bool {

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/quorumlock/quorumlock/internal/testing/missing"
 )
 
 // Build compiles Go files of a main package with the library and the go.mod of a commit, and
@@ -23,11 +25,7 @@ func Build(tb testing.TB, commit string, files ...string) (binary string) {
 func BuildIn(tb testing.TB, commit, module string, files ...string) (binary string) {
 	tb.Helper()
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		stop := tb.Skipf
-		if os.Getenv("CI") == "true" {
-			stop = tb.Fatalf
-		}
-		stop("needs git and a clone that has commit %s: %v", commit, err)
+		missing.Skip(tb, fmt.Sprintf("needs git and a clone that has commit %s: %v", commit, err))
 	}
 	dir := tb.TempDir()
 	root := run(tb, ".", "git", "rev-parse", "--show-toplevel")

@@ -18,6 +18,7 @@ import (
 	"github.com/go-redsync/redsync/v4"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/testing/missing"
 	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -119,7 +120,7 @@ func TestTLSUsesTheNameOfTheEndpoint(t *testing.T) {
 
 	endpoint, err := net.Listen("tcp4", tlsEndpoint+":0")
 	if err != nil && runtime.GOOS != "linux" {
-		t.Skipf("this system has only one loopback address: %v", err)
+		missing.Skip(t, "this system has only one loopback address: "+err.Error())
 	} else if err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/testing/missing"
 	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -65,8 +66,8 @@ func (s *sharedCluster) slot(t *testing.T) *slot {
 		s.cluster, s.err = redisproc.StartCluster(context.Background(), s.primaries, s.replicas,
 			s.options...)
 	})
-	if errors.Is(s.err, errors.ErrUnsupported) && os.Getenv("CI") != "true" {
-		t.Skip(s.err)
+	if errors.Is(s.err, errors.ErrUnsupported) {
+		missing.Skip(t, s.err)
 	}
 	must(t, s.err)
 	return newSlot(t, s.cluster)

@@ -13,6 +13,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/testing/long"
+	"github.com/quorumlock/quorumlock/internal/testing/missing"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
@@ -222,7 +223,7 @@ func TestDailyCrontabHasOneTickForEachDayInEveryZone(t *testing.T) {
 	long.Test(t)
 	database, err := zip.OpenReader(filepath.Join(build.Default.GOROOT, "lib/time/zoneinfo.zip"))
 	if err != nil {
-		t.Skip("no list of zones:", err)
+		missing.Skip(t, "no list of zones: "+err.Error())
 	}
 	defer database.Close()
 	for _, file := range database.File {
