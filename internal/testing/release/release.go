@@ -8,10 +8,15 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/quorumlock/quorumlock/internal/testing/missing"
 )
+
+// building lets one build run at a time. With an empty cache, concurrent builds would each compile
+// the standard library and the dependencies.
+var building sync.Mutex
 
 // Build compiles Go files of a main package with the library and the go.mod of a commit, and
 // returns the path of the binary. The binary is removed when the test ends. Build skips the test
@@ -35,6 +40,8 @@ func BuildIn(tb testing.TB, commit, module string, files ...string) (binary stri
 	if err := copyFiles(filepath.Join(dir, "program"), files); err != nil {
 		tb.Fatal(err)
 	}
+	building.Lock()
+	defer building.Unlock()
 	// With -trimpath, the build cache is reused although the directory differs each time.
 	run(tb, dir, "env", "GOFLAGS=-trimpath", "GOWORK=off", "go", "build", "-o", "binary", "./program")
 	return filepath.Join(dir, "binary")
