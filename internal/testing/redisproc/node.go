@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/child"
 	"github.com/quorumlock/quorumlock/internal/testing/loopback"
 )
 
@@ -23,10 +24,10 @@ type Node struct {
 	port     *loopback.Port
 	bus      *bus // nil unless the node is a member of a cluster
 
-	mu      sync.Mutex    // guards what follows; held during a whole start or stop
-	proc    *process      // the latest; nil before the first start
-	primary *Node         // the node that this node replicates; kept across a Restart
-	offset  time.Duration // of its wall clock
+	mu      sync.Mutex     // guards what follows; held during a whole start or stop
+	proc    *child.Process // the latest; nil before the first start
+	primary *Node          // the node that this node replicates; kept across a Restart
+	offset  time.Duration  // of its wall clock
 	frozen  bool
 	closed  bool
 }
@@ -44,7 +45,7 @@ func (n *Node) PID() int {
 	if !n.running() {
 		return 0
 	}
-	return n.proc.pid()
+	return n.proc.PID()
 }
 
 // Log returns everything that the server has logged, across restarts.
@@ -99,7 +100,7 @@ func (n *Node) Thaw() error {
 		return n.wrap("thaw", errNotRunning)
 	}
 	n.frozen = false
-	return n.wrap("thaw", n.proc.signal(sigCont))
+	return n.wrap("thaw", n.proc.Thaw())
 }
 
 var (
@@ -107,18 +108,18 @@ var (
 	errClosed     = errors.New("closed")
 )
 
-func (n *Node) running() bool { return n.proc != nil && n.proc.running() }
+func (n *Node) running() bool { return n.proc != nil && n.proc.Running() }
 
 func (n *Node) stop() error {
 	if !n.running() {
 		return nil
 	}
-	err := n.proc.signal(syscall.SIGTERM)
+	err := n.proc.Signal(syscall.SIGTERM)
 	if n.frozen {
-		err = errors.Join(err, n.proc.signal(sigCont))
+		err = errors.Join(err, n.proc.Thaw())
 		n.frozen = false
 	}
-	if err != nil || n.proc.waitFor(stopTimeout) {
+	if err != nil || n.proc.WaitFor(stopTimeout) {
 		return err
 	}
 	return errors.Join(fmt.Errorf("killed because it did not exit within %v", stopTimeout),
@@ -130,20 +131,20 @@ func (n *Node) kill() error {
 	if !n.running() {
 		return nil
 	}
-	return n.proc.kill()
+	return n.proc.Kill()
 }
 
 func (n *Node) freeze() error {
 	if !n.running() {
 		return errNotRunning
 	}
-	if err := n.proc.signal(sigStop); err != nil {
+	if err := n.proc.Freeze(); err != nil {
 		return err
 	}
 	n.frozen = true
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
-	return poll(ctx, func() (bool, error) { return stopped(n.proc.pid()) })
+	return poll(ctx, n.proc.Frozen)
 }
 
 func (n *Node) restart(empty bool) error {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/child"
 )
 
 // Nodes is the group of nodes that Start returns.
@@ -141,7 +143,7 @@ func (n *Node) launch(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	err = errors.Join(err, p.kill())
+	err = errors.Join(err, p.Kill())
 	if strings.Contains(n.Log()[logStart:], "Address already in use") {
 		err = fmt.Errorf("%w: %w", errPortTaken, err)
 	}
@@ -149,7 +151,7 @@ func (n *Node) launch(ctx context.Context) error {
 }
 
 // spawn starts the server. Its output is appended to the log.
-func (n *Node) spawn() (*process, error) {
+func (n *Node) spawn() (*child.Process, error) {
 	log, err := os.OpenFile(n.homeFile("log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, err
@@ -158,8 +160,7 @@ func (n *Node) spawn() (*process, error) {
 	cmd := exec.Command(n.server, n.homeFile("redis.conf"))
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(append(os.Environ(), "LC_ALL=C"), n.clockEnv()...)
-	cmd.SysProcAttr = childAttr()
-	return spawn(cmd)
+	return child.Start(cmd)
 }
 
 // ServerVariable is the environment variable that selects the redis-server binary.
@@ -216,23 +217,23 @@ func poll(ctx context.Context, check func() (bool, error)) error {
 
 // awaitReady waits until process p, and not another server on its port, answers PING. A LOADING
 // error does not count.
-func (n *Node) awaitReady(ctx context.Context, p *process) error {
+func (n *Node) awaitReady(ctx context.Context, p *child.Process) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() { // stops the wait if p exits, because another server may never reply
 		select {
-		case <-p.done:
+		case <-p.Done():
 			cancel()
 		case <-ctx.Done():
 		}
 	}()
 	var lastErr error
 	err := poll(ctx, func() (bool, error) {
-		lastErr = n.checkReady(ctx, p.pid())
+		lastErr = n.checkReady(ctx, p.PID())
 		return lastErr == nil, nil
 	})
-	if err != nil && !p.running() {
-		return fmt.Errorf("redis-server exited: %v", p.cmd.ProcessState)
+	if err != nil && !p.Running() {
+		return fmt.Errorf("redis-server exited: %v", p.State())
 	}
 	if err != nil && lastErr != nil {
 		err = fmt.Errorf("%w (last error: %w)", err, lastErr)

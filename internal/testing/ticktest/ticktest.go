@@ -17,6 +17,17 @@ type TB interface {
 	Errorf(format string, args ...any)
 }
 
+// Faults is a TB that collects the errors, for a caller that expects some or is no test.
+type Faults []string
+
+// Helper does nothing.
+func (*Faults) Helper() {}
+
+// Errorf adds an error.
+func (f *Faults) Errorf(format string, args ...any) {
+	*f = append(*f, fmt.Sprintf(format, args...))
+}
+
 // A Run is one run of a job, as it recorded itself.
 type Run struct {
 	Job     string
@@ -27,6 +38,9 @@ type Run struct {
 	Missed  bool // a catch-up run
 	Began   time.Time
 	Ended   time.Time // zero if the run never ended
+
+	Attempt     int  // 0 unless the job has WithAttempts
+	Interrupted bool // the test killed or froze its replica, so a later attempt may follow
 }
 
 func (r Run) String() string {
@@ -52,6 +66,13 @@ func (r *Record) Begin(run Run) (end func()) {
 		defer r.mu.Unlock()
 		run.Ended = time.Now()
 	}
+}
+
+// Add records a run of another process. Add the runs of a tick in the order in which they began.
+func (r *Record) Add(run Run) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.runs = append(r.runs, &run)
 }
 
 // Runs returns the runs of a job in the order in which they started. An empty job name selects all
@@ -84,16 +105,27 @@ func (r *Record) ticks() map[string]map[int64][]Run {
 	return all
 }
 
-// Once checks that each tick ran at most once.
+// Once checks that each tick ran at most once, apart from further attempts after an interruption.
+// It reports one error for each tick that ran more often.
 func (r *Record) Once(t TB) {
 	t.Helper()
 	for _, ticks := range r.ticks() {
 		for _, at := range slices.Sorted(maps.Keys(ticks)) {
-			if runs := ticks[at]; len(runs) > 1 {
-				t.Errorf("a tick ran %d times: %v", len(runs), runs)
+			if runs := ticks[at]; hasRepeat(runs) {
+				t.Errorf("a tick ran twice: %v", runs)
 			}
 		}
 	}
+}
+
+func hasRepeat(runs []Run) bool {
+	for i, run := range runs[1:] {
+		before := runs[i]
+		if !before.Interrupted || before.Attempt == 0 || run.Attempt <= before.Attempt {
+			return true
+		}
+	}
+	return false
 }
 
 // Missed returns the times in due at which the job did not run.

@@ -1,17 +1,9 @@
 package ticktest
 
 import (
-	"fmt"
 	"testing"
 	"time"
 )
-
-type fakeTB struct{ errors []string }
-
-func (e *fakeTB) Helper() {}
-func (e *fakeTB) Errorf(format string, args ...any) {
-	e.errors = append(e.errors, fmt.Sprintf(format, args...))
-}
 
 func TestChecksDetectViolations(t *testing.T) {
 	t.Parallel()
@@ -28,6 +20,10 @@ func TestChecksDetectViolations(t *testing.T) {
 		{"twice", []Run{{Job: "a", At: at}, {Job: "a", At: at.UTC()}}, (*Record).Once, 1},
 		{"manual run", []Run{{Job: "a", At: at, Manual: true}, {Job: "a", At: at}},
 			(*Record).Once, 0},
+		{"next attempt", []Run{{Attempt: 1, Interrupted: true}, {Attempt: 2}}, (*Record).Once, 0},
+		{"needless attempt", []Run{{Attempt: 1}, {Attempt: 2}}, (*Record).Once, 1},
+		{"same attempt", []Run{{Attempt: 1, Interrupted: true}, {Attempt: 1}}, (*Record).Once, 1},
+		{"no attempts", []Run{{Interrupted: true}, {Attempt: 2}}, (*Record).Once, 1},
 		{"all", []Run{{Job: "a", At: at}, {Job: "a", At: next}}, wantBoth, 0},
 		{"one is missing", []Run{{Job: "a", At: at}}, wantBoth, 1},
 		{"one too many", []Run{{Job: "a", At: at}, {Job: "a", At: next},
@@ -45,10 +41,10 @@ func TestChecksDetectViolations(t *testing.T) {
 			for _, run := range c.runs {
 				record.Begin(run)
 			}
-			var tb fakeTB
+			var tb Faults
 			c.check(&record, &tb)
-			if len(tb.errors) != c.want {
-				t.Errorf("reported %q, want %d errors", tb.errors, c.want)
+			if len(tb) != c.want {
+				t.Errorf("reported %q, want %d errors", tb, c.want)
 			}
 		})
 	}

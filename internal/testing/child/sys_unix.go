@@ -1,6 +1,6 @@
 //go:build unix && !linux
 
-package redisproc
+package child
 
 import "syscall"
 
@@ -9,7 +9,7 @@ const (
 	sigCont = syscall.SIGCONT
 )
 
-// childAttr returns nil. On these systems, a node survives if the program that started it is
+// childAttr returns nil. On these systems, a child survives if the program that started it is
 // killed.
 func childAttr() *syscall.SysProcAttr { return nil }
 

@@ -1,4 +1,4 @@
-package redisproc
+package child
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ const (
 	sigCont = syscall.SIGCONT
 )
 
-// childAttr makes the kernel kill the child when the thread that started it exits (see spawn).
+// childAttr makes the kernel kill the child when the thread that started it exits (see Start).
 func childAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
 
 // stopped reports whether the process has stopped after a SIGSTOP. In /proc, the state follows the

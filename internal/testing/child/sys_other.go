@@ -1,13 +1,13 @@
 //go:build !unix
 
-package redisproc
+package child
 
 import (
 	"errors"
 	"syscall"
 )
 
-// redis-server does not run on these systems. These declarations only let the package compile.
+// The tests with processes do not run on these systems. This file only lets the package compile.
 const (
 	sigStop = syscall.SIGKILL
 	sigCont = syscall.SIGKILL
