@@ -36,6 +36,9 @@ func FuzzCrontab(f *testing.F) {
 			if _, err := s.reparse(now); err != nil {
 				t.Errorf("%q was accepted, but not when parsed again: %v", text, err)
 			}
+			if got := s.Sentence(); !strings.HasPrefix(got, "every ") || !safetext.IsPlain(got) {
+				t.Errorf("%q: got the sentence %q", text, got)
+			}
 			checkTimes(t, s, now)
 			return
 		}

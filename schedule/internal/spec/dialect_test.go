@@ -33,7 +33,7 @@ func TestCommonSpellingsOfCrontabsAreAccepted(t *testing.T) {
 		"0 3 * * 0-7":                      "0 3 * * *",
 		"0 3 * * 1-7/2":                    "0 3 * * 0,1,3,5",
 		"0 3 * * 2-7/2":                    "0 3 * * 2,4,6",
-		"0 3 15 * 1-7":                     "0 3 15 * 0-6",
+		"0 3 * * 1-7":                      "0 3 * * 0-6",
 		"0 3 * * Sunday":                   "0 3 * * 0",
 		"0 0 3 * * friday-SUNDAY":          "0 3 * * 0,5,6",
 		"0 3 * January-March,july SUN-SUN": "0 3 * 1-3,7 0",
@@ -60,6 +60,27 @@ func wantSameTimes(t *testing.T, text, same string) {
 	}
 	if len(times[0]) != 20 || !slices.EqualFunc(times[0], times[1], time.Time.Equal) {
 		t.Errorf("%q: got %v, want %v", text, times[0], times[1])
+	}
+}
+
+func TestFixedTimesThatRepeatInAutumnGetAWarning(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"TZ=Europe/Berlin 0,30 2 * * *":       "runs twice at 02:00",
+		"TZ=America/New_York 15,45 1 * * SUN": "runs twice at 01:15",
+		"TZ=Australia/Sydney 0,30 2 * * *":    "April",
+		"TZ=America/New_York 0,30 2 * * *":    "",
+		"TZ=Europe/Berlin 0,30 2 * * MON":     "",
+		"TZ=Europe/Berlin 0,30 * * * *":       "",
+		"TZ=Europe/Berlin */5 0-6 * * *":      "",
+		"TZ=Europe/Berlin 30 2 * * *":         "",
+		"TZ=Asia/Tokyo 0,30 2 * * *":          "",
+	} {
+		s, err := specOfCrontab(text)
+		got := strings.Join(s.Warnings, "")
+		if err != nil || (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("%q: got %q, %v, want %q", text, got, err, want)
+		}
 	}
 }
 
@@ -112,6 +133,25 @@ func TestAmbiguousCrontabsKeepTheirDescriptionAndGetOneWarning(t *testing.T) {
 		"0 9 */14 * *":    "day 1, 15 and 29",
 		"0 9 * * MON/2":   "every Monday, Wednesday and Friday",
 		"0 9 * * */2":     "skips no week",
+		"0 9 * * MON#1,3": `write "MON#1,MON#3"`,
+		"0 9 * * 1,3#2":   `write "1#2,3#2"`,
+		"0 9 * * 1,FRIL":  `write "1L,FRIL"`,
+		"0 9 1,15W * *":   `write "1W,15W"`,
+		"0 9 * * 1#1,WED": "",
+		"0 9 * * 1#1,3#1": "",
+		"0 9 15,LW * *":   "",
+		"0 9 1 * MON-FRI": "1W",
+		"0 9 1,15 * 1-5":  "1W",
+		"0 9 15 * 0-6":    "not only on those that match both",
+		"*/45 * * * *":    "one gap is 15. For equal gaps, write @every 45m",
+		"0 */5 * * *":     "one gap is 4. For equal gaps, write @every 5h",
+		"0/7 * * * * *":   "@every 7s",
+		"*/45 9-17 * * *": "a step that divides 60",
+		"0 9 1 */5 *":     "a step that divides 12",
+		"0 9 */2 * *":     "does not run every 2 days",
+		"*/45 9 * * *":    "",
+		"0 9-17/5 * * *":  "",
+		"5/15 */6 * * *":  "",
 	} {
 		s, err := specOfCrontab(text)
 		if err != nil || s.Description() != "crontab "+text {

@@ -2,35 +2,12 @@ package spec
 
 import (
 	"errors"
-	"math/bits"
 	"strings"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
 	"github.com/robfig/cron/v3"
 )
-
-// A set holds numbers from 0 to 63.
-type set uint64
-
-// setOf returns the set of the numbers from low to high.
-func setOf(low, high int) set { return 1<<(high+1) - 1<<low }
-
-func (s set) has(n int) bool { return s>>n&1 == 1 }
-
-// from returns the smallest number in s that is at least n, or 64.
-func (s set) from(n int) int { return bits.TrailingZeros64(uint64(s >> n << n)) }
-
-// hasNeighbors reports whether s has two consecutive numbers.
-func (s set) hasNeighbors() bool { return s&(s>>1) != 0 }
-
-// values returns the numbers in ascending order.
-func (s set) values() (all []int) {
-	for n := s.from(0); n < 64; n = s.from(n + 1) {
-		all = append(all, n)
-	}
-	return all
-}
 
 // A pattern is the parsed fields of a crontab. It matches the times of a wall clock without
 // daylight saving, which are represented in UTC.

@@ -1,13 +1,17 @@
 package spec
 
 import (
+	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
 // Some valid crontabs rarely mean what their authors expect. The functions that find a pitfall
@@ -32,13 +36,14 @@ const (
 		" FRIL the last Friday, and 1W and LW the first and last day from Monday to Friday"
 )
 
-// eitherDayPitfall finds "8-14 * TUE" and "2 * TUE", which are often meant as the second Tuesday.
+// eitherDayPitfall finds "8-14 * TUE" and "2 * TUE", which are often meant as the second Tuesday,
+// and "1 * MON-FRI", which is meant as the first weekday.
 func eitherDayPitfall(p *pattern) string {
 	if !p.eitherDay {
 		return ""
 	}
-	oneOfEach := len(p.days.values()) == 1 && len(p.weekdays.values()) == 1
-	if p.days.hasNeighbors() || oneOfEach || len(p.dayRules) > 0 && p.weekdays != 0 {
+	if p.days.hasNeighbors() || p.weekdays.len() > 1 ||
+		p.weekdays != 0 && (p.days.len() == 1 || len(p.dayRules) > 0) {
 		return runsOnEitherDay + ", not only on those that match both: " + eitherDayAdvice
 	}
 	return ""
@@ -51,12 +56,94 @@ func stepPitfall(fields []string, p *pattern) string {
 	if step := stepOf(fields[dayField]); step >= 7 && step <= 31 {
 		return fmt.Sprintf("does not run every %d days: the step starts again each month, so it runs"+
 			" on day %s", step, joinList(p.days.values(), strconv.Itoa)) + advice
+	} else if step > 1 && step < 7 && !strings.ContainsAny(fields[dayField], ",-") {
+		return fmt.Sprintf("does not run every %d days: the step starts again each month. For equal"+
+			" gaps, write @every %dh, which runs at midnight UTC; to keep these days, write %d-31/%[1]d",
+			step, 24*step, p.days.from(1))
 	}
 	weekday := fields[weekdayField]
 	low, high, ok := cronFields[weekdayField].bounds(weekday)
 	if step := stepOf(weekday); ok && low == high && step > 1 && step <= 7 ||
 		weekday == "*/2" && fields[dayField] == "*" {
 		return "skips no week: the step counts days, so it runs every " + p.weekdayNames() + advice
+	}
+	return ""
+}
+
+// unevenStepPitfall finds "*/45", whose gaps are 45 and 15 minutes.
+func unevenStepPitfall(fields []string, p *pattern) string {
+	for _, f := range []struct {
+		index  int
+		values set
+		period string
+		recurs bool // the crontab matches in consecutive periods
+	}{
+		{secondField, p.seconds, "minute", p.minutes.hasNeighbors()},
+		{minuteField, p.minutes, "hour", p.hours.hasNeighbors()},
+		{hourField, p.hours, "day", true},
+		{monthField, p.months, "year", true},
+	} {
+		field, step := cronFields[f.index], stepOf(fields[f.index])
+		count := field.last - field.first + 1
+		if !f.recurs || step > count || count%step == 0 || strings.ContainsAny(fields[f.index], ",-") {
+			continue
+		}
+		advice := fmt.Sprintf("a step that divides %d", count)
+		if f.index != monthField && strings.Trim(strings.Join(fields[f.index+1:], ""), "*?") == "" {
+			advice = fmt.Sprintf("@every %d%c", step, field.name[0])
+		}
+		return fmt.Sprintf("does not run every %d %s: the step starts again each %s, so one gap is %d."+
+			" For equal gaps, write %s; to keep these times, write %d-%d/%[1]d", step, field.plural,
+			f.period, count-step*(f.values.len()-1), advice, f.values.from(0), field.last)
+	}
+	return ""
+}
+
+var (
+	weeksAfterRule     = regexp.MustCompile(`^(\w+#)([1-5](?:,[1-5])+)$`)
+	weekdaysBeforeRule = regexp.MustCompile(`(?i)^((?:(?:\d|[a-z]{3}),)+\w+)(#\w|L)$`)
+	daysBeforeRule     = regexp.MustCompile(`(?i)^((?:\d+,)+\d+)(W)$`)
+)
+
+// listPitfall finds "MON#1,3", "MON,WED#1" and "1,15W", in which the rule is often meant for the
+// whole list.
+func listPitfall(fields []string, p *pattern) string {
+	var meant string
+	if m := weeksAfterRule.FindStringSubmatch(fields[weekdayField]); m != nil {
+		meant = mapParts(m[2], func(week string) string { return m[1] + week })
+	} else if m := weekdaysBeforeRule.FindStringSubmatch(fields[weekdayField]); m != nil {
+		meant = mapParts(m[1], func(day string) string { return day + m[2] })
+	} else if m := daysBeforeRule.FindStringSubmatch(fields[dayField]); m != nil {
+		meant = mapParts(m[1], func(day string) string { return day + m[2] })
+	} else {
+		return ""
+	}
+	_, days := p.dayPhrase()
+	return "runs" + cmp.Or(days, " every day") + ", because #, L and W apply to only one item of a" +
+		" list. To apply them to all, write " + safetext.Quoted(meant)
+}
+
+// repeatPitfall finds "0,30 2 * * *" in a zone whose clocks next go back over these times. A step
+// or a range means a frequency, which should go on in the repeated hour.
+func repeatPitfall(fields []string, c cronCalendar, now time.Time) string {
+	if fields == nil || c.wall.isHourly() {
+		return ""
+	}
+	times := fields[secondField] + fields[minuteField]
+	if !strings.Contains(times, ",") || strings.ContainsAny(times, "*/-") {
+		return ""
+	}
+	change := now.In(c.zone)
+	for range 3 { // spring, autumn, and the end of a year, which ZoneBounds may report too
+		if _, change = change.ZoneBounds(); change.IsZero() {
+			break
+		}
+		back := utcOffset(change.Add(-1)) - utcOffset(change)
+		if at := c.after(change.Add(-1)).In(c.zone); at.Before(change.Add(back)) {
+			return "runs twice at " + formatClock(at.Clock()) + " and at its other times in that hour" +
+				" when the clocks go back in " + at.Month().String() +
+				". To run once, choose another hour, or give each time its own schedule"
+		}
 	}
 	return ""
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/ticktime"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
@@ -163,7 +164,12 @@ func (s *Spec) setCrontab(tab crontab, now time.Time) error {
 		return tab.reject("the clocks skip this time each year, so the job would never run: choose"+
 			" another hour", "", gocron.ErrCronJobInvalid)
 	}
-	s.setCalendar(newCronCalendar(wall, zone, s.Bounds))
+	c := newCronCalendar(wall, zone, s.Bounds)
+	fields, _ := splitFields(tab.fields)
+	if warning := repeatPitfall(fields, c, now); warning != "" {
+		s.Warnings = append(s.Warnings, "crontab "+safetext.Quoted(tab.fields)+" "+warning)
+	}
+	s.setCalendar(c)
 	return nil
 }
 

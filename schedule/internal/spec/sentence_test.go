@@ -1,0 +1,54 @@
+package spec
+
+import (
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+)
+
+func TestASentenceSaysWhatACrontabDoes(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"0 9 * * mon-fri\n":       "every week on Monday to Friday at 09:00",
+		"0 9 * * MON-SUN":         "every day at 09:00",
+		"0 9 15 * 0-6":            "every day at 09:00",
+		"30 0 9,17 ? * SAT-SUN":   "every week on Saturday and Sunday at 09:00:30 and 17:00:30",
+		"0 9 lw * *":              "every month on the last weekday at 09:00",
+		"0 9 1-7,L * *":           "every month on day 1 to day 7 and the last day at 09:00",
+		"0 9 L-2 * *":             "every month on day 3 from the end at 09:00",
+		"0 9 15W * *":             "every month on the weekday nearest to day 15 at 09:00",
+		"0 9 * * TUE#2,FRIL":      "every month on the second Tuesday and the last Friday at 09:00",
+		"0 9 13 * FRI":            "every month on day 13 and also on every Friday at 09:00",
+		"0 9 * 6-8 *":             "every day in June to August at 09:00",
+		"@yearly":                 "every year in January on day 1 at 00:00",
+		"@hourly":                 "every hour",
+		"@every 90m":              "every 90 minutes",
+		"*/45 * * * *":            "every hour at minute 0 and 45",
+		"*/10 * * * * *":          "every 10 seconds",
+		"5 */2 * * * *":           "every 2 minutes at second 5",
+		"*/15 9-17 * * 1-5":       "every 15 minutes from 09:00 to 17:45, on Monday to Friday",
+		"0 9-17,22 * * *":         "every hour from 09:00 to 17:00 and at 22:00",
+		"TZ=Asia/Tokyo 0 9 * * *": "every day at 09:00, Asia/Tokyo",
+		"TZ= 0 9 * * *":           "every day at 09:00",
+	} {
+		if s, err := specOfCrontab(text); err != nil || s.Sentence() != want {
+			t.Errorf("%q: got %q, %v, want %q", text, s.Sentence(), err, want)
+		}
+	}
+}
+
+func TestASentenceHasDatesInTheJobsZone(t *testing.T) {
+	t.Parallel()
+	at := time.Date(2040, 1, 31, 20, 0, 0, 0, time.UTC)
+	for want, when := range map[string]gocron.JobDefinition{
+		"once, on":         gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(at)),
+		"every hour, from": gocron.DurationJob(time.Hour),
+	} {
+		want += " 1 February 2040 at 05:00 JST"
+		s, err := New(when, time.FixedZone("JST", 9*3600), dialectNow, Bounds{StartAt: at})
+		if err != nil || s.Sentence() != want {
+			t.Errorf("got %q, %v, want %q", s.Sentence(), err, want)
+		}
+	}
+}
