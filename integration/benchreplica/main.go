@@ -1,7 +1,7 @@
 // Command benchreplica is one replica of a service for "make bench SUITE=schedulers". It runs one
 // job every second with the given library, and shuts down gracefully when its input is closed.
 //
-//	benchreplica quorumlock|once|gocron|river FIRST-TICK RUN-TIME
+//	benchreplica quorumlock|once|gocron|river|dbos FIRST-TICK RUN-TIME
 //
 // FIRST-TICK is an RFC 3339 time. QUORUMLOCK_BENCH_REDIS holds the Redis addresses, separated by
 // commas, and QUORUMLOCK_BENCH_POSTGRES the PostgreSQL URL. Each line of output is an event of
@@ -39,6 +39,7 @@ type startFunc func(ctx context.Context, s store, j job) (stop func() error, err
 func run(ctx context.Context, args []string) error {
 	libraries := map[string]startFunc{
 		"quorumlock": startQuorumlock, "once": startOnce, "gocron": startGocron, "river": startRiver,
+		"dbos": startDBOS,
 	}
 	s := store{os.Getenv("QUORUMLOCK_BENCH_REDIS"), os.Getenv("QUORUMLOCK_BENCH_POSTGRES")}
 	if len(args) != 3 || libraries[args[0]] == nil || s == (store{}) {

@@ -1,4 +1,4 @@
-// Package schedulers compares quorumlock, gocron-redis-lock and River's periodic jobs: how late a
+// Package schedulers compares quorumlock, gocron-redis-lock, River and DBOS: how late a
 // run starts, and what happens to ticks when a replica or the store fails.
 //
 // Each pair of a scheduler and a fault is a service with its own processes. The services mostly
@@ -42,6 +42,7 @@ const (
 	once       = "once" // quorumlock with WithExactlyOnce
 	gocron     = "gocron"
 	river      = "river"
+	dbos       = "dbos"
 )
 
 // A scheduler is a library with its store.
@@ -53,6 +54,7 @@ type scheduler struct {
 var compared = []scheduler{
 	{"quorumlock, five nodes", quorumlock, 5}, {"quorumlock, one node", quorumlock, 1},
 	{"quorumlock, exactly once", once, 1}, {"gocron-redis-lock", gocron, 1}, {"River", river, 0},
+	{"DBOS", dbos, 0},
 }
 
 type fault string
@@ -84,7 +86,8 @@ func (s scheduler) measures(f fault) bool {
 }
 
 // newServices returns a service for each fault and each scheduler that can have it. Each is due at
-// a different part of the second, so that they do not compete for the CPU.
+// a different part of the second, so that they do not compete for the CPU. The exception is DBOS,
+// which is due at whole seconds, and starts a run whenever it polls its queue.
 func newServices(program string, now time.Time) (all []*service) {
 	faults := []fault{
 		runnerKilled, leaderKilled, rollingDeploy, serverRestart, allRestart, redisWiped, replicasDown,
@@ -96,8 +99,9 @@ func newServices(program string, now time.Time) (all []*service) {
 			}
 		}
 	}
-	slot := (time.Second / time.Duration(len(all))).Truncate(time.Millisecond)
-	for i, s := range all {
+	timed := slices.DeleteFunc(slices.Clone(all), (*service).isDBOS)
+	slot := (time.Second / time.Duration(len(timed))).Truncate(time.Millisecond)
+	for i, s := range timed {
 		s.first = now.Truncate(time.Second).Add(time.Duration(i)*slot - time.Second)
 	}
 	return all
@@ -105,8 +109,9 @@ func newServices(program string, now time.Time) (all []*service) {
 
 // A Result is the outcome of Measure.
 type Result struct {
-	rows                          []row
-	riverVersion, postgresVersion string
+	rows            []row
+	versions        map[string]string // by module
+	postgresVersion string
 }
 
 type row struct {
@@ -126,7 +131,7 @@ func Measure(ctx context.Context, progress func(string, ...any)) (r Result, err 
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	program := filepath.Join(dir, "benchreplica")
-	if r.riverVersion, err = build(ctx, program); err != nil {
+	if r.versions, err = build(ctx, program); err != nil {
 		return r, err
 	}
 	services := newServices(program, time.Now())
@@ -164,8 +169,8 @@ func Measure(ctx context.Context, progress func(string, ...any)) (r Result, err 
 	return r, ctx.Err()
 }
 
-// build compiles benchreplica, and returns its version of River.
-func build(ctx context.Context, program string) (riverVersion string, err error) {
+// build compiles benchreplica, and returns the versions of its modules.
+func build(ctx context.Context, program string) (versions map[string]string, err error) {
 	cmd := exec.CommandContext(ctx, "go", "build", "-o", program,
 		"github.com/quorumlock/quorumlock/integration/benchreplica")
 	cmd.Env = append(os.Environ(), "GOTMPDIR="+filepath.Dir(program))
@@ -173,18 +178,17 @@ func build(ctx context.Context, program string) (riverVersion string, err error)
 		cmd.Dir = "integration"
 	}
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("building benchreplica: %w: %s", err, out)
+		return nil, fmt.Errorf("building benchreplica: %w: %s", err, out)
 	}
 	info, err := buildinfo.ReadFile(program)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
+	versions = map[string]string{}
 	for _, module := range info.Deps {
-		if module.Path == "github.com/riverqueue/river" {
-			riverVersion = module.Version
-		}
+		versions[module.Path] = module.Version
 	}
-	return riverVersion, nil
+	return versions, nil
 }
 
 // each calls do concurrently for the services that have not failed, and records the errors.

@@ -48,7 +48,7 @@ func TestTicksAreCountedByOutcome(t *testing.T) {
 
 func TestNoServiceIsDueWhileAnotherStartsOrEndsARun(t *testing.T) {
 	t.Parallel()
-	services := newServices("", time.Unix(1000, 5))
+	services := slices.DeleteFunc(newServices("", time.Unix(1000, 5)), (*service).isDBOS)
 	var times []time.Duration
 	for _, s := range services {
 		due := time.Duration(s.first.Nanosecond())

@@ -48,9 +48,11 @@ func (r *replica) kill() {
 	<-r.exited
 }
 
+func (s *service) isDBOS() bool { return s.scheduler.library == dbos }
+
 func (s *service) startServers(ctx context.Context) (err error) {
 	library := s.scheduler.library
-	if library == river || library == once {
+	if library == river || library == once || library == dbos {
 		s.database, err = postgres.New(ctx)
 	}
 	if err == nil && s.scheduler.nodes > 0 {
@@ -241,16 +243,25 @@ func (s *service) restart(ctx context.Context, nodes redisproc.Nodes) error {
 	return errors.Join(errs...)
 }
 
-// recordStored records the ticks that have committed, or that River has stored and not finished.
+// recordStored records the ticks that have committed, or that are stored and not finished.
 func (s *service) recordStored(ctx context.Context) error {
-	if s.database == nil {
-		return nil
+	switch s.scheduler.library {
+	case once:
+		return s.recordRows(ctx, committed, "select tick from runs")
+	case river:
+		return s.recordRows(ctx, retained, "select floor(extract(epoch from scheduled_at))::bigint"+
+			" from river_job where finalized_at is null")
+	case dbos: // a workflow's ID ends with its scheduled time
+		return errors.Join(s.recordRows(ctx, retained, "select extract(epoch from"+
+			" replace(workflow_uuid, 'sched-job-', '')::timestamptz)::bigint from dbos.workflow_status"+
+			" where status in ('ENQUEUED', 'PENDING') except select tick from runs"),
+			s.recordRows(ctx, committed, "select tick from runs"))
 	}
-	kind, query := committed, "select tick from runs"
-	if s.scheduler.library == river {
-		kind, query = retained, "select floor(extract(epoch from scheduled_at))::bigint"+
-			" from river_job where finalized_at is null"
-	}
+	return nil
+}
+
+// recordRows records an event for each tick that a query returns.
+func (s *service) recordRows(ctx context.Context, kind, query string) error {
 	rows, err := s.database.Query(ctx, query)
 	for row := range strings.FieldsSeq(rows) {
 		tick, err := strconv.ParseInt(row, 10, 64)

@@ -53,8 +53,9 @@ func (r *Result) method() string {
 		" one job every second, and a run takes %v. The rows run at once, but are due at"+
 		" different parts of the second. \"none\" adds up the ticks before the faults. Redis runs"+
 		" with `appendonly yes`, and PostgreSQL (%s) with its defaults. Most jobs are due less"+
-		" often, so read lost ticks as seconds without scheduling. River is %s.", replicas,
-		runTime, cmp.Or(r.postgresVersion, "not run"), r.riverVersion)
+		" often, so read lost ticks as seconds without scheduling. River is %s, and DBOS %s.",
+		replicas, runTime, cmp.Or(r.postgresVersion, "not run"),
+		r.versions["github.com/riverqueue/river"], r.versions["github.com/dbos-inc/dbos-transact-golang"])
 }
 
 func columns() []report.Column {
@@ -75,9 +76,12 @@ func columns() []report.Column {
 			" gocron-redis-lock has `WithTries(1)` as in its README." +
 			" River is the open-source library with its default timings." +
 			" It has `RunOnStart`, which its documentation advises for changes of the leader, and" +
-			" jobs that are unique `ByPeriod`, so that `RunOnStart` repeats no tick."},
+			" jobs that are unique `ByPeriod`, so that `RunOnStart` repeats no tick." +
+			" DBOS inserts the same row in `RunAsTransaction`. It has `AutomaticBackfill`, its default" +
+			" queue and no Conductor. All replicas have the default executor ID, so each new one" +
+			" recovers the unfinished workflows."},
 		{Name: "ticks"},
-		{Name: "twice", Help: "ticks that started more than once or, for \"exactly once\", have" +
+		{Name: "twice", Help: "ticks that started more than once or, with a transaction, have" +
 			" several rows. All replicas share one clock, so this does not test clock skew."},
 		{Name: "lost", Help: "ticks of which no run finished, and which are not left for a retry."},
 		{Name: "in silence", Help: fmt.Sprintf("lost ticks that no replica reported within %.0f s"+
@@ -85,9 +89,9 @@ func columns() []report.Column {
 			" with `ErrTickOverlap`. For River, it is a logged error of the periodic job enqueuer."+
 			" gocron-redis-lock has none: a replica gets the same error if another one runs the"+
 			" tick, if a dead one holds the lock, and if Redis is down.", reportTime.Seconds())},
-		{Name: "left for a retry", Help: "ticks that are unfinished jobs in River's table at the" +
-			" end. By default River runs them again after an hour."},
-		{Name: "rolled back", Help: "runs of \"exactly once\" that did not commit, and were repeated."},
+		{Name: "left for a retry", Help: "ticks that are unfinished jobs or workflows at the" +
+			" end. By default River runs them again after an hour, and DBOS when a replica starts."},
+		{Name: "rolled back", Help: "transactions that did not commit, and were repeated."},
 		{Name: "p50", Help: "from the scheduled time to the start of the run."}, {Name: "p99"},
 	}
 }
