@@ -85,7 +85,10 @@ var cases = []struct {
 	{"a silent connection does not outlast the context", sessions, testSilentConnection},
 	{"the end of the context ends a slow query", direct, testSlowQuery},
 	{"a panic is logged with its stack", []string{"PostgreSQL"}, testPanicStack},
-	{"GORM writes through a pool of pgx", []string{"PostgreSQL"}, testGORM},
+	{"GORM writes in the transaction", []string{"PostgreSQL"}, testGORM},
+	{"sqlx writes in the transaction", []string{"PostgreSQL", "pq"}, testSQLX},
+	{"sqlc writes in the transaction", []string{"pgxcheckpoint"}, testSQLC},
+	{"River enqueues in the transaction", []string{"pgxcheckpoint"}, testRiver},
 }
 
 func TestStores(t *testing.T) {

@@ -28,7 +28,7 @@ type server struct {
 }
 
 // open returns a new pool.
-func (s server) open(t *testing.T) *sql.DB {
+func (s server) open(t testing.TB) *sql.DB {
 	db, err := sql.Open(s.driver, s.url)
 	must(t, err)
 	t.Cleanup(func() { _ = db.Close() }) // fails if the server has closed a connection
@@ -36,7 +36,7 @@ func (s server) open(t *testing.T) *sql.DB {
 }
 
 // missing skips a test whose database is not installed, except in CI.
-func missing(t *testing.T, reason any) {
+func missing(t testing.TB, reason any) {
 	if os.Getenv("CI") == "true" {
 		t.Fatal(reason)
 	}
@@ -45,7 +45,7 @@ func missing(t *testing.T, reason any) {
 
 // startProcess starts PostgreSQL, a standby or PgBouncer for the duration of a test.
 func startProcess(
-	t *testing.T, start func(context.Context) (*postgres.Server, error),
+	t testing.TB, start func(context.Context) (*postgres.Server, error),
 ) *postgres.Server {
 	s, err := start(t.Context())
 	if errors.Is(err, postgres.ErrNotInstalled) || errors.Is(err, postgres.ErrNoBouncer) {
@@ -108,7 +108,7 @@ func startSQLite(t *testing.T) server {
 const patience = time.Minute
 
 // eventually calls try until it succeeds.
-func eventually(t *testing.T, try func() error) {
+func eventually(t testing.TB, try func() error) {
 	t.Helper()
 	deadline := time.Now().Add(patience)
 	for err := try(); err != nil; err = try() {

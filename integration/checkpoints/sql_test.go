@@ -121,6 +121,7 @@ func testMissingTable(f *fixture) {
 	must(f.T, store.CreateTable(f.ctx))
 	f.exec(store.Schema())
 	f.want(point(0), 0)
+	f.exec("DROP TABLE quorumlock_checkpoints")
 }
 
 func testConcurrentCreation(f *fixture) {
