@@ -21,6 +21,7 @@ import (
 
 func main() {
 	db := must(sql.Open("pgx", os.Getenv("DATABASE_URL")))
+	db.SetMaxIdleConns(10) // with the default of 2, a burst of ticks keeps reconnecting
 	client := must(redlock.New(redlock.Config{Addrs: []string{os.Getenv("REDIS_ADDR")}}))
 	defer client.Close()
 

@@ -23,6 +23,7 @@ var db = must(sql.Open("pgx", os.Getenv("DATABASE_URL")))
 func main() {
 	client := must(redlock.New(redlock.Config{Addrs: []string{os.Getenv("REDIS_ADDR")}}))
 	defer client.Close()
+	db.SetMaxIdleConns(10) // with the default of 2, a burst of ticks keeps reconnecting
 	store := must(sqlcheckpoint.New(db, sqlcheckpoint.Config{Dialect: sqlcheckpoint.PostgreSQL}))
 	if err := store.CreateTable(context.Background()); err != nil {
 		log.Fatal(err)
