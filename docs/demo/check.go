@@ -34,6 +34,12 @@ type jobVerdict struct {
 // ok reports whether all guarantees held.
 func (v verdict) ok() bool { return len(v.violations) == 0 }
 
+// inconclusive reports whether a slow machine kept ticks from running.
+func (v verdict) inconclusive() bool {
+	return v.billing.owed > 0 && len(v.slow) > 0 ||
+		slices.ContainsFunc(v.jobs, func(j jobVerdict) bool { return j.missed[reasonSlow] > 0 })
+}
+
 // check compares the recorded runs with the ticks that were due. It uses the reports of the
 // schedulers only to find out why a tick did not run.
 func check(jobs []job, from, until time.Time, records []entry, faults []fault) verdict {
@@ -248,7 +254,7 @@ func (v verdict) print(out io.Writer) {
 	if slices.ContainsFunc(v.jobs, func(j jobVerdict) bool { return j.cut > 0 }) {
 		fmt.Fprintf(out, "  The lock of a killed or frozen run expires within %v.\n", ttl)
 	}
-	if slices.ContainsFunc(v.jobs, func(j jobVerdict) bool { return j.missed[reasonSlow] > 0 }) {
+	if v.inconclusive() {
 		fmt.Fprintf(out, "  This machine is slow: replicas or nodes were over %v late %d times.\n",
 			slowProbe, len(v.slow))
 	}
@@ -263,7 +269,9 @@ func (v verdict) print(out io.Writer) {
 	for _, t := range v.violations {
 		fmt.Fprintln(out, "  MUST NOT HAPPEN:", t)
 	}
-	if v.ok() {
+	if v.ok() && v.inconclusive() {
+		fmt.Fprintln(out, "No tick ran twice, but this slow run is inconclusive: run it again.")
+	} else if v.ok() {
 		fmt.Fprintln(out, "No tick ran twice. Each tick that did not run has a documented reason.")
 	}
 }

@@ -27,7 +27,7 @@ func TestASlowMachineExplainsAMissButNoSecondRun(t *testing.T) {
 		v := check(jobs[:1], at, at.Add(time.Second), c.records, c.faults)
 		var out strings.Builder
 		v.print(&out)
-		if v.ok() != c.ok || c.ok && !strings.Contains(out.String(), "This machine is slow") {
+		if v.ok() != c.ok || c.ok && !strings.HasSuffix(out.String(), "inconclusive: run it again.\n") {
 			t.Errorf("%s: got ok %v, want %v:\n%s", name, v.ok(), c.ok, &out)
 		}
 	}
