@@ -51,9 +51,10 @@ func (j *job) claimNow(ctx context.Context, t claim.Tick) (*claim.Grant, error) 
 var errRowChanged = errors.New("schedule: the job's row has changed")
 
 // A rereadError ends one try to claim the tick of a row. The next try reads the row again.
-type rereadError struct{ error }
+type rereadError struct{ err error }
 
-func (e rereadError) Unwrap() error { return e.error }
+func (e rereadError) Error() string { return e.err.Error() }
+func (e rereadError) Unwrap() error { return e.err }
 
 // claimRow reads the job's row, and claims the tick while that answer is valid.
 func (j *job) claimRow(ctx context.Context, t claim.Tick) (*claim.Grant, error) {

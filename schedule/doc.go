@@ -68,8 +68,13 @@
 // wins no ticks of the job. It never takes a tick away from the others, and never repeats one.
 //
 // The default time zone is UTC. In a zone with daylight saving time,
-// gocron.WithDaylightSavingsTimePolicy handles the times of day that are skipped in spring, and
-// hourly crontabs lose one tick in autumn. docs/scheduling.md has the rules and the crontab syntax.
+// gocron.WithDaylightSavingsTimePolicy handles the times of day that are skipped in spring.
+// docs/scheduling.md has the rules and the crontab syntax.
+//
+// # Advanced
+//
+// Most services need none of [WithCatchUpAfterRestart], [WithGocron], [WithSpacing], [WithGuard]
+// and [Elector.AsLocker].
 //
 // docs/design.md follows a tick from its claim to its result.
 package schedule

@@ -157,8 +157,8 @@ const maxCatchUp = 100
 
 // WithCatchUp runs missed ticks late. By default they are only reported.
 //
-// Of the ticks that no replica ran, at most the newest last are caught up, and none that is older
-// than within. They run one at a time, oldest first, with Tick.Missed set. With last = 1 only the
+// WithCatchUp(3, time.Hour) runs the three newest ticks that no replica ran, unless they are over
+// an hour old. They run one at a time, oldest first, with Tick.Missed set. With last = 1 only the
 // newest missed tick runs, however many there were. last must be from 1 to 100, and within must be
 // longer than Grace; see [WithGrace]. A replica has at most eight catch-up calls in progress, or as
 // many as [WithConcurrency] or the limit in [WithGocron] allows.

@@ -14,7 +14,8 @@ import (
 const maxPreview = 1000
 
 // A CheckResult says how a valid job is understood. Its texts are plain English for the author of
-// the schedule, such as a customer. They may quote the input, so escape them in HTML.
+// the schedule, such as a customer. They may quote the input, so escape them in HTML. Their
+// wording may change between versions.
 type CheckResult struct {
 	Description string      // such as "every day at 09:00, Europe/Berlin"
 	Next        []time.Time // the next ticks, in the job's time zone
@@ -49,18 +50,25 @@ func (e *InputError) Unwrap() error { return e.err }
 //
 // Check does not contact the nodes and changes nothing. Its error matches redlock.ErrInvalid. If
 // the schedule is at fault, and not the program, the error wraps an [*InputError].
-func (s *Scheduler) Check(j Job, n int) (CheckResult, error) { return s.parser.check("Check", j, n) }
+func (s *Scheduler) Check(j Job, n int) (CheckResult, error) {
+	return s.parser.check("Check", j, n, spec.Spec.Sentence)
+}
 
-// Preview is like [Scheduler.Check], but returns no warnings, and its times are in UTC.
+// Preview is like [Scheduler.Check], but returns no warnings, and its times are in UTC. Its
+// description is the one that the nodes store, which only quotes most crontabs.
+//
+// Deprecated: Use [Scheduler.Check].
 func (s *Scheduler) Preview(j Job, n int) (description string, next []time.Time, err error) {
-	result, err := s.parser.check("Preview", j, n)
+	result, err := s.parser.check("Preview", j, n, spec.Spec.Description)
 	for _, at := range result.Next {
 		next = append(next, at.UTC())
 	}
 	return result.Description, next, err
 }
 
-func (ps *parser) check(op string, j Job, n int) (CheckResult, error) {
+func (ps *parser) check(
+	op string, j Job, n int, describe func(spec.Spec) string,
+) (CheckResult, error) {
 	j.Run = func(context.Context, Tick) error { return nil }
 	p, err := ps.parseRow(j)
 	if mistake, ok := errors.AsType[*spec.Error](err); ok {
@@ -71,7 +79,7 @@ func (ps *parser) check(op string, j Job, n int) (CheckResult, error) {
 	if err != nil {
 		return CheckResult{}, fmt.Errorf("schedule: %s %s: %w", op, quotedName(j.Name), err)
 	}
-	result := CheckResult{Description: p.spec.Description(),
+	result := CheckResult{Description: describe(p.spec),
 		Next: nextTicks(p.spec, sinceOf(j, p.spec), ps.clock.Now(), n, p.spec.Zone())}
 	for _, warning := range p.spec.Warnings {
 		result.Warnings = append(result.Warnings, safetext.Text(warning))

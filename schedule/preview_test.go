@@ -29,6 +29,7 @@ func TestCheckHasTextsForACustomer(t *testing.T) {
 		for zone, j := range map[string]Job{"JST": cron("TZ=Asia/Tokyo 0 9 31 * *"), "UTC": monthly(31)} {
 			got, err := r.Check(j, 2)
 			if err != nil || got.Next[1].Format("01-02 15 MST") != "03-31 09 "+zone ||
+				!strings.HasPrefix(got.Description, "every month on day 31 at 09:00") ||
 				!strings.Contains(fmt.Sprint(got.Warnings), "skips day 31 in February") {
 				t.Errorf("day 31 in %s: got %+v, %v", zone, got, err)
 			}

@@ -60,6 +60,7 @@ func Permanent(err error) error {
 	return permanentError{safeRunError(err)}
 }
 
-type permanentError struct{ error }
+type permanentError struct{ err error }
 
-func (e permanentError) Unwrap() error { return e.error }
+func (e permanentError) Error() string { return e.err.Error() }
+func (e permanentError) Unwrap() error { return e.err }

@@ -57,6 +57,8 @@ func WithControls(allow func(r *http.Request, action, job string) bool) PageOpti
 // WithActions is like WithControls, but covers only the action "run", and only the jobs of this
 // replica while its Scheduler runs. allow is never asked about another action. If both options are
 // given, either one can permit a run.
+//
+// Deprecated: Use [WithControls], with a function that permits only the action "run".
 func WithActions(allow func(r *http.Request, action, job string) bool) PageOption {
 	return func(p *page) { p.allowRun = allow }
 }

@@ -70,6 +70,7 @@ func (tb *table) checkKept(p *process, r *row) {
 	newest := tb.read[p][r.name] == r
 	tb.mu.Unlock()
 	if r.state == "" {
+		//lint:ignore SA1019 only Preview returns the stored description
 		want, _, _ = p.sched.Preview(r.jobs(p)[0], 0)
 	}
 	if newest && got != want && !p.goneBy(time.Now()) {
