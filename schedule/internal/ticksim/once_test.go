@@ -42,6 +42,7 @@ func TestExactlyOnce(t *testing.T) {
 
 const (
 	databaseStream = 4000
+	maxOnceSpread  = 3 * time.Minute
 	// The intervals of the job of Add, and of the row.
 	billEvery, reportEvery = 30 * time.Second, time.Minute
 )
@@ -87,6 +88,7 @@ func (cl *cluster) runCheckpointed() []string {
 	close(cl.over)
 	injectors.Wait()
 	db.endMaintenance()
+	time.Sleep(maxOnceSpread) // until the last tick is due
 	for end := time.Now().Add(maxSettleTime); db.violations() != nil && time.Now().Before(end); {
 		time.Sleep(10 * time.Second)
 	}
@@ -157,7 +159,7 @@ func (db *database) runFaults() {
 	}
 	for !db.isOver() {
 		db.mu.Lock()
-		db.spread = pick(db.rand, time.Second, 20*time.Second, 3*time.Minute)
+		db.spread = pick(db.rand, time.Second, 20*time.Second, maxOnceSpread)
 		if db.rand.IntN(3) == 0 {
 			db.reminders[fmt.Sprint("remind:", len(db.reminders))] =
 				time.Now().Add(between(db.rand, -time.Minute, time.Minute)).Truncate(time.Millisecond)
