@@ -14,7 +14,9 @@ import (
 )
 
 // longCrontab is due at the given minutes after midnight. Its stored description lacks the offset.
-func longCrontab(minutes string) string { return minutes + " 0" + strings.Repeat(",9", 99) + " * * *" }
+func longCrontab(minutes string) string {
+	return minutes + " 0" + strings.Repeat(",9", 99) + " * * *"
+}
 
 // The narrow spread delays a tick by 01:23, and the wide one by 11:23.
 func TestPeriodComesFromItsRecord(t *testing.T) {
@@ -123,7 +125,8 @@ func TestRerunSilencesNoLaterTick(t *testing.T) {
 		f.rerun()
 		f.sleepUntilTick(offset + second)
 		next := f.tick.Add(offset)
-		if !slices.ContainsFunc(f.started.all(), func(e TickEvent) bool { return e.Tick.At.Equal(next) }) {
+		isNext := func(e TickEvent) bool { return e.Tick.At.Equal(next) }
+		if !slices.ContainsFunc(f.started.all(), isNext) {
 			t.Errorf("the tick of %v did not run", next)
 		}
 	})

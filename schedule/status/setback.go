@@ -25,6 +25,7 @@ func (v view) setback(jobs ...*job) *message {
 	if until.Sub(v.now) <= ledger.MinSetback {
 		return nil
 	}
-	return &message{State: "failed", What: "Ticks up to " + v.formatTime(until.Truncate(time.Second)) +
+	until = until.Truncate(time.Second)
+	return &message{State: "failed", What: "Ticks up to " + v.formatTime(until) +
 		" do not run, because the nodes' clocks had already passed them. " + remedy}
 }

@@ -76,6 +76,22 @@ var tickCases = []testCase{
 			f.Errorf("record while another client holds the claim: got %+v, want %+v", got, want)
 		}
 	}},
+	{"a claim reads the record of its period with another offset", func(f *fixture) {
+		const month = 31 * 24 * 3600 * 1000
+		period := f.now() - 2*month
+		for _, owner := range []string{"ql1:me/1.s2678400.c", "ql1:me/2.p2678400.c.2.7.r"} {
+			f.claim(f.request(owner), period+month, script.Done)
+			f.commit(owner, period+month, longToken, script.Done)
+			f.release(owner, script.Done)
+			for suffix, want := range map[string]string{".s0.c": owner, ".s1.c": "", ".k.c": ""} {
+				req := f.request("ql1:me/3" + suffix)
+				if _, got := f.claim(req, period, script.Done); got.Record.Owner != want {
+					f.Errorf("%s: got the record %+v, want the owner %q", suffix, got, want)
+				}
+				f.release(req.Token, script.Done)
+			}
+		}
+	}},
 	{"a claim in mode leave skips a tick that another replica committed", func(f *fixture) {
 		req, tick := f.request("ql1:me/2"), f.now()
 		req.Leave = "leave"

@@ -53,7 +53,8 @@ func (v *view) describedRecords(t pastTick, own ledger.LateVerdict) ledger.LateV
 				!mayHaveRunEarlier(f, other, t.At) {
 				continue
 			}
-			if verdict == ledger.LateForgotten || verdict == ledger.LateUndecided || !v.job.Spec.Has(then) {
+			if verdict == ledger.LateForgotten || verdict == ledger.LateUndecided ||
+				!v.job.Spec.Has(then) {
 				own = verdict
 			}
 			continue
