@@ -12,6 +12,8 @@
 //	releases it for you     Do                    TryDo
 //	you call Unlock         Lock                  TryLock
 //
+// [Client.DoAll] takes several locks. [Client.DoAny] takes one of several [Slots], as a semaphore.
+//
 // A held lock renews itself. If its process crashes, it expires after its TTL, 10 s by default.
 // docs/locks.md is the guide. To run jobs on a schedule, use package schedule.
 //
@@ -37,7 +39,7 @@
 // The algorithm is Redlock, as described in "Distributed Locks with Redis". docs/design.md follows
 // one lock through the code. Where the specification leaves a choice, it works as follows:
 //   - When contenders split the votes, they settle on a winner among themselves.
-//   - A release wakes the clients that wait in Lock.
+//   - A release wakes the client that has waited longest in Lock.
 //   - Unlock and failed attempts clean up in the background.
 //   - A held lock needs no goroutine. If it is lost, its context ends before another client can
 //     win.

@@ -67,6 +67,36 @@ func reportUnlessBusy(ctx context.Context, client *redlock.Client) error {
 	return buildReport(lock.Context())
 }
 
+// nightly builds the report, unless another process is doing so.
+func nightly(ctx context.Context, client *redlock.Client) error {
+	wait, cancel := context.WithTimeout(ctx, time.Minute) // longer than a quarantine
+	defer cancel()
+	nothing := func(context.Context, *redlock.Lock) error { return nil }
+	if err := client.Do(wait, "report:ready", nothing); err != nil {
+		return err // Redis is unavailable: exit with a failure
+	}
+	return reportUnlessBusy(ctx, client)
+}
+
+func TestAShortProcessWaitsForARestartedNode(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Start(t, 1)
+		yesterday := newClient(t, nodes)
+		check(t, nightly(t.Context(), yesterday))
+		check(t, yesterday.Close())
+		nodes.Node(0).Stop()
+		nodes.Node(0).Start()
+		time.Sleep(21 * time.Hour)
+		client := newClient(t, nodes)
+		err := reportUnlessBusy(t.Context(), client)
+		if _, ok := errors.AsType[*redlock.WaitError](err); !ok {
+			t.Errorf("without the wait: got %v, want a WaitError", err)
+		}
+		check(t, nightly(t.Context(), client))
+	})
+}
+
 var errStaleToken = errors.New("a later holder of the lock has already written")
 
 // fenced runs write in a transaction, unless the database has seen a larger token.
