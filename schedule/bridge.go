@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/ledger"
 )
 
 // init gives package status access to a Scheduler without adding to the public API.
@@ -23,6 +24,7 @@ func init() {
 			LongestRun: s.runner.running.longest, LocalNames: v.localNames, Timeout: v.timeout,
 			Slots: s.slots.Status, SlotWait: s.slots.OldestWait, SetBackFrom: s.clock.SetBackFrom,
 			Source: v.source, IsRow: func(name string) bool { return s.jobs.findRow(name) != nil },
+			SourceWait: v.sourceWait,
 		}
 	}
 }
@@ -44,6 +46,15 @@ func (v statusView) source() bridge.SourceStatus {
 		return bridge.SourceStatus{}
 	}
 	return v.s.rows.Status()
+}
+
+func (v statusView) sourceWait(name string) time.Time {
+	if j := v.s.jobs.findRow(name); j != nil {
+		if span := j.claimer.Causes.Latest(); span.Cause == ledger.CauseSource {
+			return time.UnixMilli(span.Last).UTC()
+		}
+	}
+	return time.Time{}
 }
 
 func (v statusView) localNames() (names []string) {

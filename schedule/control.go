@@ -81,6 +81,9 @@ func checkReason(reason string) error {
 // Resume ends the pause of a job, so that its next tick runs. Resuming a job that is not paused is
 // not an error, and overrides a failed Pause that has reached only some nodes. Resume blocks and
 // fails like Pause.
+//
+// With [WithExactlyOnce], all ticks that were due during the pause then run, oldest first. To give
+// them up instead, call [Scheduler.Skip] before Resume.
 func Resume(ctx context.Context, c *redlock.Client, job string) error {
 	return act(ctx, c, "resume", job, func(a *action) error {
 		// The record keeps the period of the pause, for ticks that no replica has closed yet.

@@ -19,6 +19,9 @@ type JobRecord struct {
 	Seen     time.Time   // when a replica last announced the job: at startup, hourly, after each run
 	Last     TickRecord  // the newest tick; Tick.At is zero if there is none
 	Pause    PauseRecord // zero if the job is not paused
+
+	ExactlyOnce bool // see History
+	OwedTicks   int  // Last is none of them, unless a replica has tried it
 }
 
 // A History holds the ticks of a job that the nodes have recorded.
@@ -27,6 +30,11 @@ type History struct {
 	Since time.Time    // Ticks is complete after this time; zero if there is no such time
 	Ticks []TickRecord // newest first
 	Pause PauseRecord  // zero if the job is not paused
+
+	// ExactlyOnce says that the job has WithExactlyOnce. OwedTicks then counts its due ticks that have
+	// not committed, up to 1000, as the replicas have last reported. Ticks has the oldest 100.
+	ExactlyOnce bool
+	OwedTicks   int
 }
 
 // A PauseRecord describes the pause of a job. It is zero if the job is not paused. Its strings are
@@ -73,13 +81,24 @@ type TickRecord struct {
 	// WaitsForRun means that the tick waits for the previous run under OverlapWait. Its Fate is
 	// FateOpen.
 	WaitsForRun bool
+
+	// Owed means that a tick with WithExactlyOnce has not committed, and will still run. Fate is that
+	// of its last attempt, or FateOpen. NextRetry is the time of its next attempt, if that is known.
+	Owed bool
+	// GivenUp is when Scheduler.Skip gave the tick up. Err is still that of its last attempt.
+	GivenUp time.Time
+
+	// These only refine String; see ledger.TickStatus.
+	passed, ifDue bool
+	cause         ledger.Cause
 }
 
 // String describes the tick in one sentence. Control characters are escaped.
 func (r TickRecord) String() string {
 	f := ledger.TickStatus{Status: ledger.Status(r.Fate), Replica: r.Replica, Attempt: r.Tick.Attempt,
 		Began: r.Began, Took: r.Took, Err: r.Err, Nodes: r.Nodes, FailedCalls: r.FailedCalls,
-		NextRetry: r.NextRetry, Waiting: r.Waiting, DroppedBy: r.DroppedBy, WaitsForRun: r.WaitsForRun}
+		NextRetry: r.NextRetry, Waiting: r.Waiting, DroppedBy: r.DroppedBy, WaitsForRun: r.WaitsForRun,
+		Owed: r.Owed, GivenUp: r.GivenUp, Passed: r.passed, IfDue: r.ifDue, Cause: r.cause}
 	return fmt.Sprintf("%s at %s: %v", safetext.Text(r.Tick.Job),
 		r.Tick.At.UTC().Format("2006-01-02 15:04:05.999 UTC"), f)
 }
@@ -107,6 +126,7 @@ const (
 	FateMissed              // no replica ran it; from Why, also a time that was never due
 	FateLost                // it may have run fully, partly or not at all; see ErrTickLost
 	FatePaused              // not run, because the job was paused
+	FateGivenUp             // it never commits, because of Scheduler.Skip
 )
 
 // String returns one lower-case word, such as "done".
@@ -118,7 +138,8 @@ func (f Fate) String() string { return ledger.Status(f).String() }
 // node has answered no read for NodeTimeout.
 //
 // The nodes also keep the newest success and three failures after it, however old. These may be
-// listed before Since. Ticks that wait for a catch-up run or the previous run are listed too.
+// listed before Since. Ticks that wait for a catch-up run or the previous run are listed too, and
+// so are ticks that are owed or were given up.
 //
 // An unknown job has an empty History and no error. If fewer than a majority of the nodes answer,
 // the error matches redlock.ErrNoQuorum, and the History holds the answers that did arrive. Other
@@ -133,7 +154,10 @@ func ReadHistory(ctx context.Context, c *redlock.Client, job string) (History, e
 
 // Why returns the status of a job's tick at the given time. A time that is not in the job's
 // schedule also yields FateMissed: the nodes cannot evaluate the schedule, and know only that no
-// replica ran a tick then. Why blocks and fails like ReadHistory.
+// replica ran a tick then. With WithExactlyOnce, such a time counts as owed or given up if a tick
+// at that time would, unless a replica has listed the ticks around it.
+//
+// Why blocks and fails like ReadHistory.
 func Why(ctx context.Context, c *redlock.Client, job string, at time.Time) (TickRecord, error) {
 	ms := at.UnixMilli()
 	h, err := readTicks(ctx, c, "ask why", job, maxHistory, ms)
@@ -159,6 +183,7 @@ func readTicks(
 	}
 	read, errs, err := access.Engine.Jobs().ReadTicks(ctx, job, newest, at...)
 	h.Since, h.Pause = read.Since, pauseRecordOf(read)
+	h.ExactlyOnce, h.OwedTicks = read.ExactlyOnce, read.Owed.Ticks
 	for _, t := range read.Ticks {
 		h.Ticks = append(h.Ticks, tickRecordOf(job, t, localOf(read)))
 	}
@@ -172,7 +197,8 @@ func tickRecordOf(job string, f ledger.TickStatus, local spec.Local) TickRecord 
 		Rerun: f.Rerun}.in(local).recordedWith(f.Offset)
 	return TickRecord{Tick: tick, Fate: Fate(f.Status), Replica: f.Replica, Began: f.Began,
 		Took: f.Took, Err: f.Err, Nodes: f.Nodes, FailedCalls: f.FailedCalls,
-		NextRetry: f.NextRetry, Waiting: f.Waiting, DroppedBy: f.DroppedBy, WaitsForRun: f.WaitsForRun}
+		NextRetry: f.NextRetry, Waiting: f.Waiting, DroppedBy: f.DroppedBy, WaitsForRun: f.WaitsForRun,
+		Owed: f.Owed, GivenUp: f.GivenUp, passed: f.Passed, ifDue: f.IfDue, cause: f.Cause}
 }
 
 // ReadJobs returns all jobs that the nodes store under the client's Prefix, sorted by name. These
@@ -191,9 +217,9 @@ func ReadJobs(ctx context.Context, c *redlock.Client) ([]JobRecord, error) {
 	var jobs []JobRecord
 	for _, j := range read {
 		job := JobRecord{Name: j.Name, Schedule: j.Schedule, Seen: j.Seen,
-			Pause: pauseRecordOf(j.JobHistory)}
-		if len(j.Ticks) > 0 {
-			job.Last = tickRecordOf(j.Name, j.Ticks[0], localOf(j.JobHistory))
+			Pause: pauseRecordOf(j.JobHistory), ExactlyOnce: j.ExactlyOnce, OwedTicks: j.Owed.Ticks}
+		if last, ok := j.Last(); ok {
+			job.Last = tickRecordOf(j.Name, last, localOf(j.JobHistory))
 		}
 		jobs = append(jobs, job)
 	}

@@ -108,6 +108,7 @@ func (r *registry) newJob(p parsedJob) *job {
 		Ticks: j.ticks, Spec: &j.spec, CatchUp: o.catchUp, MaxRunTime: j.retry.maxRunTime(),
 		Added: added, Row: p.recovery, AnnounceOnly: o.exactlyOnce})
 	if o.exactlyOnce {
+		j.ticks.Recorder.SetExactlyOnce()
 		j.once = r.checkpoints.NewJob(once.JobConfig{Host: onceHost{host}, Claimer: j.claimer,
 			Ticks: j.ticks, Spec: sp, Delay: j.delay, Since: j.since(), Added: added,
 			Timeout: o.retry.timeout}, p.origin)

@@ -44,7 +44,8 @@ const (
 //   - redlock.ErrInvalid or ErrUnknownJob: an argument is wrong.
 //   - ErrTickOverlap: a run holds the job's run lock, or took it first and still holds it after two
 //     seconds. It matches ErrTickTaken and redlock.ErrHeld.
-//   - ErrTickTaken: a scheduled tick had the same millisecond, and was claimed instead.
+//   - ErrTickTaken: a scheduled tick had the same millisecond, and was claimed instead. Or a job
+//     with WithExactlyOnce owes a tick, which must commit first; Rerun tries that tick at once.
 //   - ErrNotStarted: no replica took the request before its deadline. A Locker takes none.
 //
 // Other errors match redlock.ErrNoQuorum, redlock.ErrClosed, or the error of ctx. If Trigger then
@@ -68,7 +69,8 @@ func Trigger(ctx context.Context, c *redlock.Client, job string) (tick Tick, err
 //
 //   - ErrUnknownTick: the history does not have the tick.
 //   - ErrTickTaken: the tick is done, is running, awaits its next attempt, or has no recorded
-//     outcome; or a catch-up run or a later Rerun took it. It matches redlock.ErrHeld.
+//     outcome; or a catch-up run or a later Rerun took it. With WithExactlyOnce, it is not the
+//     oldest owed tick. The error matches redlock.ErrHeld.
 //
 // Concurrent calls for one tick share one run. Each returns its Tick or ErrTickTaken.
 func Rerun(
@@ -116,13 +118,17 @@ func (a *action) rerunRequest(ctx context.Context, at time.Time) (script.Control
 		return req, err
 	}
 	req.Replaces = last.Token
-	switch last.Status {
-	case ledger.StatusFailed, ledger.StatusLost:
+	refusal := fmt.Sprintf("the tick at %s cannot be rerun: ", last.At.Format(claim.TimeLayout))
+	switch {
+	case last.Status == ledger.StatusGivenUp, last.Passed:
+		return req, takenError{ledger.ErrNotOwed, refusal + last.String()}
+	case !last.Status.IsRerunnable() && !last.IsUntried():
+		return req, takenError{ErrTickTaken, refusal + last.String()}
+	case a.history.ExactlyOnce && !last.Owed:
+		return req, takenError{ledger.ErrNotOwed,
+			refusal + "the job runs exactly once, and does not owe it"}
+	case last.Status == ledger.StatusFailed, last.Status == ledger.StatusLost:
 		req.Attempt = last.Attempt + 1
-	case ledger.StatusMissed, ledger.StatusSkipped, ledger.StatusPaused:
-	default:
-		return req, takenError{ErrTickTaken, fmt.Sprintf("the tick at %s cannot be rerun: %v",
-			last.At.Format(claim.TimeLayout), last)}
 	}
 	return req, nil
 }
@@ -136,8 +142,7 @@ func (a *action) readTick(ctx context.Context, at int64) (ledger.TickStatus, err
 	}
 	for _, t := range history.Ticks {
 		// Any time without a record appears missed or open, even if it is not in the schedule.
-		recorded := t.Token != 0 || t.Status == ledger.StatusLost || t.WaitsForRun ||
-			slices.ContainsFunc(history.Waiting, t.At.Equal)
+		recorded := t.IsTick() || t.WaitsForRun || slices.ContainsFunc(history.Waiting, t.At.Equal)
 		if t.At.UnixMilli() == at && recorded && t.Status != ledger.StatusUnknown {
 			return t, nil
 		}
@@ -148,7 +153,7 @@ func (a *action) readTick(ctx context.Context, at int64) (ledger.TickStatus, err
 
 // request stores a request, and waits until a replica has taken it or none can.
 func (a *action) request(ctx context.Context, req script.Control) (Tick, error) {
-	if err := overlapError(a.snapshot); err != nil {
+	if err := blockedError(a.snapshot, req); err != nil {
 		return Tick{}, err
 	}
 	tick := Tick{Job: a.job, At: time.UnixMilli(req.At).UTC(), Attempt: req.Attempt,
@@ -171,7 +176,7 @@ func (a *action) request(ctx context.Context, req script.Control) (Tick, error) 
 			answer, err = a.awaitAnswer(ctx, req, began.Add(ttl))
 		}
 	}
-	if errors.Is(err, ErrTickOverlap) {
+	if errors.Is(err, ErrTickTaken) {
 		return Tick{}, err
 	}
 	switch answer.Verdict {
@@ -190,17 +195,23 @@ func (a *action) request(ctx context.Context, req script.Control) (Tick, error) 
 	return tick, outcomeUnknown(err)
 }
 
-// overlapError returns an error if a replica holds the job's run lock.
-func overlapError(job ledger.Snapshot) error {
+// blockedError returns an error if a replica holds the job's run lock, or if the job owes a tick
+// that precedes the request's.
+func blockedError(job ledger.Snapshot, req script.Control) error {
 	if holder, _ := job.RunLockHolder(0); holder != "" {
 		return takenError{ErrTickOverlap, "a run is in progress on " + safetext.Text(holder)}
+	}
+	if owed := job.Owed(); owed.Ticks > 0 && owed.Oldest.UnixMilli() < req.At {
+		return takenError{ledger.ErrOwesEarlier, fmt.Sprintf("the job runs exactly once, and owes %s;"+
+			" the tick at %s must first commit or be given up: rerun it to try it now", owed.Count(),
+			owed.Oldest.Format(claim.TimeLayout))}
 	}
 	return nil
 }
 
 // awaitAnswer polls the nodes until they show the outcome of a request. It returns errNoAnswer if
 // they still do not show that some time after the deadline. If the request has expired while
-// another run holds the run lock, the error matches ErrTickOverlap.
+// the job is blocked, the error is that of blockedError.
 func (a *action) awaitAnswer(
 	ctx context.Context, req script.Control, deadline time.Time,
 ) (ledger.Answer, error) {
@@ -219,7 +230,7 @@ func (a *action) awaitAnswer(
 		answer := a.Engine.Jobs().ReadAnswer(ctx, req)
 		if answer.Verdict == ledger.AnswerNotStarted {
 			job, _ := a.Engine.Jobs().ReadJob(ctx, a.job) // a failed read shows no holder
-			return answer, overlapError(job)
+			return answer, blockedError(job, req)
 		}
 		if answer.Verdict != ledger.AnswerPending {
 			return answer, nil

@@ -12,7 +12,6 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/schedule"
-	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
 )
 
 // dailyAt returns a schedule with one tick a day, at the time of day of at.
@@ -65,23 +64,4 @@ func TestAnOutageOfTheSourceIsOneIncidentWithOneRerun(t *testing.T) {
 			t.Errorf("report-%d ran %d times, want once", i, n)
 		}
 	}
-}
-
-func TestAnOwedTickIsSkippedAfterAConfirmation(t *testing.T) {
-	b := openTab(t).withoutScripts()
-	v := startService(t, schedule.WithCheckpoints(checkpointtest.New()))
-	_, err := v.Add("invoices", dailyAt(time.Now().Add(3*time.Second)), invoices,
-		schedule.WithExactlyOnce())
-	must(t, err)
-	b.open(v.url + "?job=invoices")
-	b.reloadUntil("Skip oldest tick")
-	b.click("Skip oldest tick")
-	b.awaitText("The work of a skipped tick is never done")
-	b.screenshot("skip-question")
-	if n := v.posts.Load(); n != 0 {
-		t.Fatalf("got %d POSTs before the confirmation", n)
-	}
-	b.click("Skip")
-	b.await(`location.search.includes(arg)`, "did=skip")
-	b.reloadUntil("is owed any more")
 }

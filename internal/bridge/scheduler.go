@@ -55,6 +55,9 @@ type Scheduler struct {
 
 	Source func() SourceStatus
 	IsRow  func(name string) bool // this replica has the job from its source
+	// SourceWait returns the newest tick that did not start here because the job's row could not be
+	// read, or the zero time.
+	SourceWait func(name string) time.Time
 }
 
 // Slots describes the limit on this replica's concurrent runs. Without a limit, only catch-up runs

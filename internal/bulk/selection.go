@@ -78,7 +78,7 @@ func (s Selection) Union(o Selection) Selection {
 // catch-up run nor was dropped.
 func IsEligible(t ledger.TickStatus) bool {
 	return (t.Token != 0 || t.Status == ledger.StatusLost) && !t.Manual && !t.Waiting &&
-		t.DroppedBy == ""
+		t.DroppedBy == "" && !t.Passed
 }
 
 // HasMoved reports whether ErrMoved applies to a tick. A reminder that was moved would otherwise be

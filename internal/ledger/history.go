@@ -26,6 +26,9 @@ type JobHistory struct {
 	Pruned     []PrunedSpan            // only in the read of a job's status
 	PrunedUpTo time.Time               // see Snapshot.PrunedUpTo
 
+	ExactlyOnce bool // the job has a checkpoint
+	Owed        Owed
+
 	Conflict script.ScheduleConflict // see mergeConflicts
 
 	BlockedUntil time.Time // see Snapshot.BlockedUntil
@@ -59,6 +62,13 @@ type nodeHistory struct {
 // history therefore survives the restart of any minority of the nodes. Ticks without a result
 // follow the majority rule of [vote.DecideTick]. Results that a rerun has replaced are ignored.
 func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
+	h := mergeRecords(jobs, newest, requested)
+	newAccount(jobs, h.ReadAt.UnixMilli()).addTo(&h, Snapshot{nodes: jobs}.Answered())
+	return h
+}
+
+// mergeRecords is MergeJob without the reports of a checkpoint.
+func mergeRecords(jobs []*script.Job, newest int, requested []int64) JobHistory {
 	floors := rerunFloors(jobs)
 	jobs = hideReplaced(jobs, floors)
 	m := merger{requested: requested, runningTicks: lockedTicks(jobs), floors: floors}
@@ -84,7 +94,7 @@ func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 	}
 	slices.Sort(starts)
 	h := JobHistory{Schedule: truncate(m.schedule.Description), Zones: truncate(m.schedule.Zones),
-		Conflict: mergeConflicts(jobs)}
+		ExactlyOnce: m.schedule.ExactlyOnce, Conflict: mergeConflicts(jobs)}
 	// From this time on, a majority of the nodes has data.
 	since := starts[vote.Majority(len(starts))-1]
 	h.Waiting = m.stillWaiting(Snapshot{nodes: jobs}.Waiting())
@@ -126,8 +136,11 @@ func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 	return h
 }
 
-// History merges the snapshot as MergeJob does.
-func (r Snapshot) History() JobHistory { return MergeJob(r.nodes, MaxTicks) }
+// History merges the records of the snapshot, without the reports of a checkpoint.
+func (r Snapshot) History() JobHistory { return mergeRecords(r.nodes, MaxTicks, nil) }
+
+// Owed returns what the job owes according to MergeJob.
+func (r Snapshot) Owed() Owed { return MergeJob(r.nodes, MaxTicks).Owed }
 
 // maxStoredText exceeds the length of any identity, schedule or error that a replica stores.
 const maxStoredText = 256
@@ -229,6 +242,7 @@ func (m *merger) status(at int64) TickStatus {
 	if retry, nodes := m.newestResult(at, script.Tick.LastAttempt); nodes > 0 {
 		tick.Replica, tick.Attempt, tick.Token, tick.Nodes = vote.Identity(retry.Owner), retry.Attempt,
 			retry.Fencing, nodes
+		tick.hasCheckpoint = HasCheckpoint(retry.Owner)
 		m.fillCommitted(&tick, script.StateTry)
 	} else {
 		m.fillFromRecords(&tick, at)

@@ -24,11 +24,12 @@ const (
 	StatusMissed  // no replica ran it
 	StatusLost    // the replica that ran it died
 	StatusPaused  // no replica ran it, because the job was paused
+	StatusGivenUp // it was owed, and never runs
 )
 
 func (f Status) String() string {
 	all := [...]string{"unknown", "open", "runs", "taken", "done", "failed", "skipped", "missed",
-		"lost", "paused"}
+		"lost", "paused", "given_up"}
 	if int(f) >= len(all) {
 		return "unknown"
 	}
@@ -63,25 +64,52 @@ type TickStatus struct {
 
 	// For a run in progress whose function has failed; Err is then the last error.
 	FailedCalls int
-	NextRetry   time.Time // when the following call starts or started
+	NextRetry   time.Time // when the following call, or attempt of an owed tick, starts or started
 
 	WaitsForRun bool   // the tick is open, and starts when the previous run has ended
 	Waiting     bool   // the tick was missed, and waits for its catch-up run
 	DroppedBy   string // identity of the operator who dropped the missed tick
 	Cause       Cause  // of a missed tick that has been reported
 
+	// For a job with a checkpoint.
+	Owed      bool      // the tick has not committed, and still runs
+	Passed    bool      // its run shows no commit, but the checkpoint has passed the tick
+	Committed bool      // Passed, and the checkpoint shows a commit in spite of the run's result
+	GivenUp   time.Time // when it got StatusGivenUp
+	IfDue     bool      // the time was requested, and is owed or given up only if it is a tick
+
+	hasCheckpoint  bool // the run moves a checkpoint
 	earlierVersion bool // the tick was claimed by a version that ignores pauses
 }
 
 // setOwner sets the fields that follow from the owner token of the tick's claim.
 func (f *TickStatus) setOwner(owner string) {
 	f.Replica, f.Manual, f.Rerun = vote.Identity(owner), IsManual(owner), IsRerun(owner)
-	f.earlierVersion = isFromEarlierVersion(owner)
+	f.earlierVersion, f.hasCheckpoint = isFromEarlierVersion(owner), HasCheckpoint(owner)
 }
+
+// IsTick reports whether a record or a report shows that the job had a tick at a requested time.
+func (f TickStatus) IsTick() bool {
+	return f.Token != 0 || f.Status == StatusLost || (f.Owed || f.Status == StatusGivenUp) && !f.IfDue
+}
+
+// IsUntried reports whether the tick is owed, and no run of it is recorded.
+func (f TickStatus) IsUntried() bool { return f.Owed && f.Replica == "" }
+
+const secondLayout = "2006-01-02 15:04:05 UTC"
 
 // String describes the tick in one line that is safe to display.
 func (f TickStatus) String() string {
 	switch {
+	case f.IfDue:
+		f.IfDue = false
+		return "if a tick was due then: " + f.String()
+	case f.Owed && f.Status != StatusRunning:
+		return f.describeOwed()
+	case f.Passed:
+		return "no longer owed, because the checkpoint has passed it" + f.lastAttempt()
+	case f.Status == StatusGivenUp:
+		return "given up at " + f.GivenUp.UTC().Format(secondLayout) + f.lastAttempt()
 	case f.WaitsForRun:
 		return "waiting for the previous run to end"
 	case f.Waiting:
@@ -90,9 +118,31 @@ func (f TickStatus) String() string {
 		return "missed; its catch-up run was dropped by " + safetext.Text(f.DroppedBy)
 	case f.FailedCalls > 0:
 		return fmt.Sprintf("%s; retry %d at %s, after the error: %s", f.describe(), f.FailedCalls,
-			f.NextRetry.UTC().Format("2006-01-02 15:04:05 UTC"), safetext.Text(f.Err))
+			f.NextRetry.UTC().Format(secondLayout), safetext.Text(f.Err))
 	}
 	return f.describe()
+}
+
+func (f TickStatus) describeOwed() string {
+	if f.NextRetry.IsZero() {
+		return "owed, and will still run" + f.lastAttempt()
+	}
+	return "owed, and will still run; next attempt at " + f.NextRetry.UTC().Format(secondLayout) +
+		f.lastAttempt()
+}
+
+// lastAttempt returns a clause about the last run of a tick with a checkpoint, or "".
+func (f TickStatus) lastAttempt() string {
+	attempt, by := fmt.Sprintf("; attempt %d", max(f.Attempt, 1)), safetext.Text(f.Replica)
+	switch {
+	case by == "":
+		return ""
+	case f.Status == StatusDone:
+		return "; it ran on " + by + " before the checkpoint moved back"
+	case f.Err != "", f.Status == StatusFailed:
+		return attempt + " failed on " + by + ": " + safetext.Text(f.Err)
+	}
+	return attempt + " on " + by + " was interrupted"
 }
 
 // describe describes the tick by its Status.

@@ -71,11 +71,15 @@ type StoredSchedule struct {
 	Grace       time.Duration // how long after its scheduled time a tick may still start
 	Description string        // the schedule as text
 	Zones       string        // see ticktime.EncodeZones; earlier versions store none
+	ExactlyOnce bool          // the job has a checkpoint
 }
 
 // String encodes the schedule for plan.lua.
 func (p StoredSchedule) String() string {
 	text := fmt.Sprintf("%d %d %s", p.Keep, p.Grace.Milliseconds(), p.Description)
+	if p.ExactlyOnce {
+		p.Zones = exactlyOncePrefix + p.Zones
+	}
 	if p.Zones != "" {
 		return "@" + p.Zones + "\n" + text
 	}
@@ -121,6 +125,8 @@ type Job struct {
 	Ticks         []Tick  // newest first, followed by explicitly requested ticks
 	Waiting       []int64 // the stored list of ticks that wait for a catch-up run, in ms
 	WaitingForRun []int64 // the ticks of that list that wait for the previous run instead
+
+	Owed, GivenUp string // for ParseOwedReport and ParseGivenUp
 
 	LockToken uint64        // the run lock's newest fencing token; 0 if not stored
 	LockTTL   time.Duration // until the run lock expires; 0 if it is free or never expires
@@ -176,6 +182,10 @@ func parseJob(now time.Duration, texts []string) (job Job, err error) {
 		if texts[i] == "waiting" {
 			job.Waiting = parseWaiting(texts[i+1], "")
 			job.WaitingForRun = parseWaiting(texts[i+1], WaitsForRun)
+			continue
+		}
+		if texts[i] == "owed" {
+			job.Owed, job.GivenUp = texts[i+1], texts[i+2]
 			continue
 		}
 		if texts[i] == "drop" {
@@ -236,7 +246,7 @@ func (j *Job) parseSchedule(text string) error {
 // parseZones sets the zones of the schedule, unless they were stored for an earlier schedule.
 func (j *Job) parseZones(text string) {
 	if zones, ok := strings.CutPrefix(text, strconv.FormatInt(j.ScheduleSince, 10)+" "); ok {
-		j.Schedule.Zones = zones
+		j.Schedule.Zones, j.Schedule.ExactlyOnce = strings.CutPrefix(zones, exactlyOncePrefix)
 	}
 }
 

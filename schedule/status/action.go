@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -137,8 +139,8 @@ func (p *page) serveAction(w http.ResponseWriter, r *http.Request, job string) {
 	at, err := p.cache.execute(r.Context(), c)
 	if err != nil {
 		if p.hideErrors && errors.Is(err, schedule.ErrTickTaken) &&
-			!errors.Is(err, schedule.ErrTickOverlap) {
-			err = schedule.ErrTickTaken // the full text describes the tick, possibly with its error
+			!errors.Is(err, schedule.ErrTickOverlap) && !errors.Is(err, ledger.ErrOwesEarlier) {
+			err = withoutTick(err)
 		}
 		if c.action == actionSkip && !errors.Is(err, redlock.ErrInvalid) {
 			err = p.skipError(err)
@@ -181,6 +183,14 @@ func (c *cache) execute(ctx context.Context, cmd command) (at time.Time, err err
 		err = schedule.Forget(ctx, client, cmd.job)
 	}
 	return tick.At, err
+}
+
+// withoutTick shortens a refusal whose text describes a tick, possibly with its error.
+func withoutTick(err error) error {
+	if errors.Is(err, ledger.ErrNotOwed) {
+		return fmt.Errorf("%w: %w", schedule.ErrTickTaken, ledger.ErrNotOwed)
+	}
+	return schedule.ErrTickTaken
 }
 
 // statusCode returns the HTTP status for an error of execute.

@@ -61,7 +61,7 @@ func (v view) detail(j *job, config bridge.Job, may func(action string) bool) de
 	if ticks := j.Ticks[:min(len(j.Ticks), maxSlots)]; len(ticks) > 0 {
 		d.Lanes, d.Axis = v.lanes(j, ticks), v.axis(ticks)
 	}
-	mayRerun := !j.removed && slices.ContainsFunc(j.Ticks, isRerunnable) && may(actionRerun)
+	mayRerun := !j.removed && slices.ContainsFunc(j.Ticks, j.mayRerun) && may(actionRerun)
 	for _, t := range j.Ticks {
 		row := v.tickRow(j, t)
 		if mayRerun && j.mayRerun(t) {
@@ -134,7 +134,9 @@ func (v view) tickRow(j *job, t ledger.TickStatus) tickRow {
 	} else if late := startOf(t).Sub(t.At); late >= minShownDelay {
 		row.What += ", started " + formatDuration(late) + " late"
 	}
-	if isRetrying(t) {
+	if isGivenUp(t) {
+		row.What = v.givenUpLabel(t)
+	} else if isRetrying(t) {
 		row.What += ": " + v.retryState(t)
 	} else if t.Waiting {
 		row.What += " for catch-up"

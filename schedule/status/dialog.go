@@ -26,10 +26,8 @@ func (v view) buttons(j *job, may func(action string) bool) (all []button) {
 	add(j.isPaused(), actionResume, "Resume")
 	add(j.Running || len(j.cancelable()) > 0, actionCancel, "Cancel run")
 	add(len(j.Waiting) > 0 && !j.removed, actionDrop, "Drop waiting ticks")
-	if j.isInArrears(v.now) && may(actionSkip) {
-		all = append(all, button{"Skip oldest tick", v.actionURL(j.Name, "do", actionSkip, j.Owed)})
-	}
-	add(!j.removed, actionRun, "Run now")
+	all = append(all, v.owedButtons(j, may)...)
+	add(!j.removed && !j.isInArrears(v.now), actionRun, "Run now")
 	add(!j.isPaused() && !j.removed, actionPause, "Pause")
 	add(!j.isPaused() && !j.local, actionForget, "Forget") // this replica would list its job again
 	return all
@@ -64,6 +62,11 @@ func (v view) dialog(job, heading string) dialog {
 func (v view) confirmation(j *job, c command) dialog {
 	if c.action == actionSkip {
 		return v.skipConfirmation(j, c.at)
+	}
+	if c.action == actionRun && j.isInArrears(v.now) {
+		d := v.failure(c, ledger.ErrOwesEarlier)
+		d.Facts = append(d.Facts, v.owedFacts(j)...)
+		return d
 	}
 	d := v.usualConfirmation(j, c)
 	if effects := exactlyOnceEffects[c.action]; j.ExactlyOnce && effects != nil && d.Form != nil {
@@ -142,6 +145,11 @@ func (v view) failure(c command, err error) dialog {
 	switch {
 	case errors.Is(err, schedule.ErrTickOverlap):
 		fact.What = "A run of the job is in progress. Wait until it ends, or cancel it"
+	case errors.Is(err, ledger.ErrOwesEarlier):
+		fact.What, fact.Why = "The job's oldest owed tick must first commit, or be given up",
+			"To try that tick now, use Rerun on the job's page."
+	case errors.Is(err, ledger.ErrNotOwed):
+		fact.What = "The job runs exactly once, and does not owe the tick"
 	case errors.Is(err, schedule.ErrTickTaken):
 		d.Heading = "The tick is already taken"
 		fact.What = "Another run has taken the tick. See the job's history"
@@ -217,6 +225,10 @@ func (v view) describeRun(j *job, subject string, t ledger.TickStatus) *message 
 		m.What = subject + " failed" + on + ", after " + formatDuration(t.Took)
 	case isRunning(t):
 		m.What, m.For = subject+" has been running"+on+" for ", v.timer(startOf(t))
+	case isGivenUp(t):
+		m.What = subject + " was given up " + v.at(t.GivenUp.Truncate(time.Second))
+	case t.IsUntried():
+		m.What = subject + " is owed"
 	case runner(t) != "":
 		m.What = subject + " started" + on
 	case t.Waiting:

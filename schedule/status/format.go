@@ -16,7 +16,7 @@ var statusNames = map[ledger.Status]string{
 	ledger.StatusUnknown: "unknown", ledger.StatusOpen: "open", ledger.StatusRunning: "running",
 	ledger.StatusTaken: "taken", ledger.StatusDone: "ran", ledger.StatusFailed: "failed",
 	ledger.StatusSkipped: "skipped", ledger.StatusMissed: "missed", ledger.StatusLost: "lost",
-	ledger.StatusPaused: "paused",
+	ledger.StatusPaused: "paused", ledger.StatusGivenUp: "given up",
 }
 
 // stateOf refines the name of a tick's status. The result is also a CSS class.
@@ -24,6 +24,8 @@ func stateOf(t ledger.TickStatus) string {
 	switch {
 	case isRetrying(t):
 		return "retrying"
+	case t.IsUntried():
+		return "owed"
 	case t.Waiting:
 		return "waiting"
 	case isQueued(t):
@@ -49,6 +51,9 @@ var explanations = map[ledger.Status]string{
 // text of a run on the page.
 func (v view) explain(j *job, t ledger.TickStatus) string {
 	text := v.explainStatus(j, t)
+	if t.Passed {
+		text += " (The checkpoint has passed the tick, so it is no longer owed.)"
+	}
 	if j.isErased(t) {
 		text += " (The nodes have lost this record, so the tick cannot be rerun, and other replicas" +
 			" may not show it. Start a manual run if its work is still needed.)"
@@ -60,9 +65,11 @@ func (v view) explainStatus(j *job, t ledger.TickStatus) string {
 	switch refusal := j.quorumFailure; {
 	case t.Status == ledger.StatusFailed && !v.hideErrors:
 		return excerpt(t.Err)
-	case isRetrying(t) && !v.hideErrors:
+	case (isRetrying(t) || isGivenUp(t) && t.Err != "") && !v.hideErrors:
 		return "Last error: " + excerpt(t.Err)
-	case t.Waiting:
+	case t.Owed && t.Status != ledger.StatusFailed && !isRunning(t):
+		return "The tick will still run."
+	case t.Waiting, t.Passed:
 		return ""
 	case isQueued(t):
 		return "The tick waits for " + j.awaited(t) + "."
@@ -136,7 +143,7 @@ func placeAndDuration(t ledger.TickStatus) string {
 		return "the previous run was in progress"
 	case t.Status == ledger.StatusMissed, isPaused(t):
 		return "no replica ran it"
-	case by == "":
+	case by == "", isGivenUp(t):
 		return ""
 	case t.Status == ledger.StatusFailed:
 		return "on " + by + ", after " + formatDuration(t.Took)

@@ -22,8 +22,8 @@ type histories struct {
 // A history is what the nodes have stored about one job.
 type history struct {
 	ledger.JobHistory
-	// recent is Ticks in the order that shows a job's health: without paused, waiting, queued and
-	// dropped ticks, and with each rerun at the time when it started.
+	// recent is Ticks in the order that shows a job's health: without paused, waiting, queued,
+	// dropped and untried ticks, and with each rerun at the time when it started.
 	recent []ledger.TickStatus
 
 	erased []ledger.TickStatus // those of Ticks that the nodes have lost; see failuresToKeep
@@ -109,7 +109,7 @@ func (h *history) update(latest ledger.JobHistory, majority bool) {
 // recentTicks returns the value of history.recent.
 func recentTicks(ticks []ledger.TickStatus) []ledger.TickStatus {
 	ignored := func(t ledger.TickStatus) bool {
-		return isPaused(t) || t.Waiting || isQueued(t) || t.DroppedBy != ""
+		return isPaused(t) || t.Waiting || isQueued(t) || t.DroppedBy != "" || t.IsUntried()
 	}
 	if !slices.ContainsFunc(ticks, func(t ledger.TickStatus) bool { return t.Rerun || ignored(t) }) {
 		return ticks

@@ -232,6 +232,7 @@ func (v view) addProblems(x *index) map[*job]bool {
 		x.Incidents = append(x.Incidents, v.describeIncident(in))
 	}
 	x.Incidents = append(x.Incidents, v.batchMessages()...)
+	grouped := v.addOwedGroups(x)
 	unhealthy := make(map[*job]bool)
 	var erased []*message
 	for _, j := range v.jobs {
@@ -241,6 +242,7 @@ func (v view) addProblems(x *index) map[*job]bool {
 		}
 		unhealthy[j] = true
 		switch onlyFailures := m.ofFailures && m.Also == nil; {
+		case grouped[j] && m.Also == nil:
 		case onlyFailures && j.isErased(j.failures()[0]):
 			erased = append(erased, m)
 		case !onlyFailures || !j.isExplainedBy(incidents):

@@ -70,7 +70,7 @@ type row struct {
 
 func (v view) index() index {
 	x := index{Day: v.day, Query: safetext.Text(v.query), Hours: v.hours(), Slots: minSlots}
-	x.Source, x.Queue, x.Invalid = v.sourceFailure(), v.slotQueue(), v.invalidRows()
+	x.Source, x.Queue, x.Invalid = v.sourceOutage(), v.slotQueue(), v.invalidRows()
 	x.Findings = v.sourceFindings()
 	if m := v.setback(v.jobs...); m != nil {
 		x.Findings = append(x.Findings, m)
@@ -245,7 +245,14 @@ func (v view) row(j *job) *row {
 		r.Details = placeAndDuration(t) + ", due " + v.formatTime(t.At)
 		if r.Origin = origin(t); waits {
 			r.Details += "; the tick of " + v.formatTime(queued.At) + " is queued"
+		} else if j.isInArrears(v.now) {
+			r.Details += "; owes " + j.owedCount()
 		}
+	case j.isInArrears(v.now), j.owes() && j.isPaused():
+		r.State, r.Latest, r.Details = "owed", "Owes "+j.owedCount(), "since "+v.formatTime(j.Owed)
+	case !j.sourceTick.IsZero():
+		r.State, r.Latest = "waiting", "Not started"
+		r.Details = "the source fails, due " + v.formatTime(j.sourceTick)
 	case waits:
 		r.State, r.Latest, r.For = stateOf(queued), "Queued for ", v.timer(queued.At)
 		r.Details = "waits for " + j.awaited(queued) + ", due " + v.formatTime(queued.At)
@@ -267,6 +274,9 @@ func (v view) row(j *job) *row {
 
 // describeLatest describes a tick that is not running. The time of a run is its start.
 func (v view) describeLatest(j *job, t ledger.TickStatus) (latest, details string) {
+	if isGivenUp(t) {
+		return v.givenUpLabel(t), "due " + v.formatTime(t.At)
+	}
 	label, at := statusLabel(t), t.At
 	details = placeAndDuration(t)
 	if isInterrupted(t) { // the time of the interruption is not known

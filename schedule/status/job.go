@@ -22,6 +22,7 @@ type job struct {
 	timeout       time.Duration // of WithTimeout; 0 if there is none, or the job is not local
 	seen          time.Time     // when a replica last announced the job; not set for a local job
 	slotTick      time.Time     // see queueForSlot
+	sourceTick    time.Time     // see addSourceWait
 	isRow         bool          // the job comes from this replica's source
 	local         bool          // this replica has the job
 	removed       bool          // no replica has announced the job recently
@@ -64,11 +65,13 @@ func (h *history) hasWaited(after, before time.Time) bool {
 
 // failures returns the ticks that failed, or were missed, lost or displaced, since the last tick
 // that may have succeeded. Other skipped ticks neither count nor end the streak. Nor do paused,
-// unfinished and undecided ticks.
+// unfinished and undecided ticks. A tick that the operator has given up ends it.
 func (h *history) failures() (streak []ledger.TickStatus) {
 	for _, t := range h.recent {
 		switch {
 		case h.isUnfinished(t):
+		case isGivenUp(t), t.Passed && !t.Committed:
+			return streak
 		case t.Status == ledger.StatusDone, t.Status == ledger.StatusTaken:
 			// Under OverlapAllow, later ticks can fail before this run ends.
 			return slices.DeleteFunc(streak, func(failed ledger.TickStatus) bool {
@@ -173,7 +176,7 @@ func (h *history) tickAt(at time.Time) (ledger.TickStatus, bool) {
 // cancelable returns the ticks whose runs may be in progress or await another attempt.
 func (h *history) cancelable() []ledger.TickStatus {
 	return slices.DeleteFunc(slices.Clone(h.recent), func(t ledger.TickStatus) bool {
-		return !h.isUnfinished(t) && !isInterrupted(t)
+		return !h.isUnfinished(t) && (!isInterrupted(t) || t.Passed)
 	})
 }
 

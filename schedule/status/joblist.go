@@ -123,6 +123,7 @@ func (c *cache) addOthers(v *snapshot) {
 		default:
 			j := list.job(listed)
 			j.history, j.Schedule = *r, r.Schedule
+			j.adoptOwed()
 			v.jobs = append(v.jobs, j)
 		}
 	}
@@ -148,6 +149,7 @@ func (c *cache) find(ctx context.Context, v *snapshot, name string, fresh bool) 
 		ctx, cancel := context.WithTimeout(ctx, shortWait)
 		defer cancel()
 		c.readHistory(ctx, name, &j.history)
+		j.adoptOwed()
 		c.addSlotWait(j)
 	}
 	if !j.local {

@@ -9,19 +9,36 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/schedule/internal/once"
+	"github.com/quorumlock/quorumlock/internal/script"
 )
 
 // This file covers the ticks that a job with schedule.WithExactlyOnce owes.
 
-// maxQuietDelay is how long a tick may be owed without an error before its job needs attention.
-const maxQuietDelay = time.Minute
+// adoptOwed takes what a job owes from the nodes, where they know more than this replica's copy of
+// the checkpoint. Otherwise the copy counts, so that the alerts work while the nodes are down.
+func (j *job) adoptOwed() {
+	stored := j.history.Owed
+	if !j.local {
+		j.ExactlyOnce = j.history.ExactlyOnce
+	}
+	switch t, _ := j.tickAt(j.Owed); {
+	case !j.ExactlyOnce, j.removed:
+	case !j.local, isGivenUp(t), t.Passed,
+		t.Status == ledger.StatusDone && !t.Owed && stored.Ticks > 0:
+		j.OwedSince = stored.Oldest.Add(j.OwedSince.Sub(j.Owed))
+		j.Owed, j.OwedTicks = stored.Oldest, stored.Ticks
+		fallthrough
+	case j.Owed.Equal(stored.Oldest) && (j.OwedCause == "" ||
+		j.OwedCause == ledger.OwedByRun && stored.Err != ""):
+		j.OwedCause, j.OwedError = stored.Cause, stored.Err
+	}
+}
 
 // owes reports whether a job has a due tick that has not committed. The history may show a commit
 // before this replica has noticed it.
 func (j *job) owes() bool {
 	t, _ := j.tickAt(j.Owed)
-	return !j.Owed.IsZero() && (t.Status != ledger.StatusDone || j.OwedTicks > 1)
+	return !j.Owed.IsZero() && (t.Status != ledger.StatusDone || t.Owed || j.OwedTicks > 1)
 }
 
 // isInArrears reports whether the owed ticks of a job need attention. One long run does not.
@@ -30,8 +47,8 @@ func (j *job) isInArrears(now time.Time) bool {
 		return false
 	}
 	t, _ := j.tickAt(j.Owed)
-	return j.OwedError != "" ||
-		now.Sub(j.OwedSince) >= maxQuietDelay && (j.OwedTicks > 1 || !isRunning(t) && !isQueued(t))
+	return j.OwedCause != "" || now.Sub(j.OwedSince) >= ledger.MaxQuietDelay &&
+		(j.OwedTicks > 1 || !isRunning(t) && !isQueued(t))
 }
 
 // arrears describes the owed ticks that need attention, or returns nil.
@@ -39,26 +56,62 @@ func (v view) arrears(j *job) *message {
 	if !j.isInArrears(v.now) || j.isPaused() {
 		return nil
 	}
-	m := &message{Name: safetext.Text(j.Name), URL: v.jobURL(j.Name), State: "waiting",
-		What: v.owedTicks(j), Why: "The oldest is tried until it commits, and later ticks wait for it."}
-	if t, _ := j.tickAt(j.Owed); t.Status != ledger.StatusFailed || j.OwedCause != "run" {
-		m.Why += " " + v.owedError(j) // otherwise runProblem shows it
+	why := "The oldest is tried until it commits, and later ticks wait for it. "
+	if t, _ := j.tickAt(j.Owed); t.Status == ledger.StatusFailed {
+		why += fmt.Sprintf("Attempt %d failed %s on %s. ", t.Attempt,
+			v.at(endOf(t).Truncate(time.Second)), runner(t))
 	}
-	return m
+	return &message{Name: safetext.Text(j.Name), URL: v.jobURL(j.Name), State: "owed",
+		What: v.owedTicks(j) + ledger.Owed{Cause: j.OwedCause}.Because(), Why: why + v.owedError(j)}
+}
+
+// nextAttempt returns when the oldest owed tick is tried again, or zero if that is not known.
+func (j *job) nextAttempt() time.Time {
+	t, _ := j.tickAt(j.Owed)
+	return t.NextRetry
 }
 
 // owedTicks returns a text such as "owes 3 ticks, since 03:00".
 func (v view) owedTicks(j *job) string {
-	ticks := count(j.OwedTicks, "tick")
-	if j.OwedTicks == once.MaxOwed {
-		ticks = "at least " + ticks
+	return "owes " + j.owedCount() + ", since " + v.formatTime(j.Owed)
+}
+
+func (j *job) owedCount() string {
+	return ledger.Owed{Ticks: j.OwedTicks,
+		AtLeast: j.OwedTicks >= script.MaxCounted || j.history.Owed.AtLeast}.Count()
+}
+
+func isGivenUp(t ledger.TickStatus) bool { return t.Status == ledger.StatusGivenUp }
+
+func (v view) givenUpLabel(t ledger.TickStatus) string {
+	return "Given up " + v.at(t.GivenUp.Truncate(time.Second))
+}
+
+// owedButtons returns the actions on owed ticks. Only a replica with the job can give them up.
+func (v view) owedButtons(j *job, may func(action string) bool) (all []button) {
+	if !j.isInArrears(v.now) && !(j.owes() && j.isPaused()) {
+		return nil
 	}
-	return "owes " + ticks + ", since " + v.formatTime(j.Owed)
+	add := func(applies bool, action, label string, at time.Time) {
+		if applies && may(action) {
+			all = append(all, button{label, v.actionURL(j.Name, "do", action, at)})
+		}
+	}
+	oldest, _ := j.tickAt(j.Owed)
+	add(j.mayRerun(oldest), actionRerun, "Rerun oldest tick", j.Owed)
+	add(j.local, actionSkip, "Give up oldest tick", j.Owed)
+	// A spread delays ticks, and only those that are due now may be given up.
+	add(j.local && j.OwedTicks > 1, actionSkip, "Give up all owed ticks",
+		v.now.Add(j.Owed.Sub(j.OwedSince)).Truncate(time.Second))
+	return all
 }
 
 func (v view) owedError(j *job) string {
 	if j.OwedError == "" || v.hideErrors {
 		return ""
+	}
+	if v.sharesSourceError(j) {
+		return "The error is the same as that of the source."
 	}
 	return "Last error: " + excerpt(j.OwedError)
 }
@@ -68,31 +121,31 @@ func (v view) owedFacts(j *job) []*message {
 	if !j.owes() {
 		return nil
 	}
-	return []*message{{State: "waiting", What: "It " + v.owedTicks(j), Why: v.owedError(j)}}
+	return []*message{{State: "owed", What: "It " + v.owedTicks(j), Why: v.owedError(j)}}
 }
 
-// skipConfirmation builds the page that asks whether to skip the ticks through a time. The form
-// names that time, so that a second click cannot skip a further tick.
+// skipConfirmation builds the page that asks whether to give up the ticks through a time. The form
+// names that time, so that a second click cannot give up a further tick.
 func (v view) skipConfirmation(j *job, through time.Time) dialog {
 	name := safetext.Text(j.Name)
 	if !j.owes() || j.Owed.After(through) {
 		return v.dialog(j.Name, name+" owes no tick up to "+v.formatTime(through))
 	}
-	question := "Skip the tick of " + name + " that was due " + v.at(through) + "?"
+	question := "Give up the tick of " + name + " that was due " + v.at(through) + "?"
 	if j.Owed.Before(through) {
-		question = "Skip all ticks of " + name + " from " + v.formatTime(j.Owed) + " to " +
+		question = "Give up all ticks of " + name + " from " + v.formatTime(j.Owed) + " to " +
 			v.formatTime(through) + "?"
 	}
 	d := v.dialog(j.Name, question)
 	d.Facts = v.owedFacts(j)
-	d.Effects = []string{"The work of a skipped tick is never done, and you cannot rerun the tick.",
+	d.Effects = []string{"The work of such a tick is never done, and you cannot rerun the tick.",
 		"Later ticks then run in order, unless the job is paused."}
-	d.Form = &form{URL: v.jobURL(j.Name), Action: actionSkip, Label: "Skip",
+	d.Form = &form{URL: v.jobURL(j.Name), Action: actionSkip, Label: "Give up",
 		At: through.Format(time.RFC3339Nano)}
 	return d
 }
 
-var errSkipUnconfirmed = errors.New("the database has not confirmed the skip")
+var errSkipUnconfirmed = errors.New("the database has not confirmed that the ticks are given up")
 
 // skipError returns what a visitor sees of the database's error.
 func (p *page) skipError(err error) error {
@@ -105,17 +158,20 @@ func (p *page) skipError(err error) error {
 // exactlyOnceEffects replaces the effects on a confirmation page for a job with WithExactlyOnce.
 var exactlyOnceEffects = map[string][]string{
 	actionRun: {"One replica runs an extra tick with the present time, even if the job is paused.",
-		"That run fails unless all earlier ticks are done."},
+		"The request is refused unless all earlier ticks are done."},
 	actionPause: {"No replica starts a tick until you resume the job. A run in progress continues.",
 		"The pause only delays ticks: all of them run when you resume. Alerts are silent until then."},
-	actionResume: {"All owed ticks run, oldest first, unless you skip them before you resume."},
+	actionResume: {"All owed ticks run, oldest first, unless you give them up before you resume."},
 	actionRerun:  {"One replica tries the tick now, even if the job is paused."},
 	actionCancel: {"This cancels the context of the run, and rolls its transaction back.",
-		"The tick is then tried again, unless you pause the job or skip the tick."},
+		"The tick is then tried again, unless you pause the job or give the tick up."},
 }
 
 // mayRerun reports whether a rerun of a tick can succeed.
 func (j *job) mayRerun(t ledger.TickStatus) bool {
+	if t.IsUntried() {
+		return t.At.Equal(j.Owed)
+	}
 	recorded := t.Token != 0 || t.Waiting || t.Status == ledger.StatusLost
 	return isRerunnable(t) && recorded && !j.isErased(t) && (!j.ExactlyOnce || t.At.Equal(j.Owed))
 }

@@ -3,8 +3,12 @@ package status_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
@@ -63,11 +67,52 @@ func TestSkipNeedsControlsAndAConfirmation(t *testing.T) {
 		send(f, page, http.MethodPost, "/?job=plain", skipFirstTick).is(400)
 		send(f, page, http.MethodPost, "/?job=bill", "do=skip").is(400)
 		get(f, page, "/?job=bill&do=pause").says("only delays").lacks("not caught up")
-		get(f, page, "/?job=bill&"+skipFirstTick).says("Skip the tick of bill", "never done")
-		get(f, page, "/?job=bill").says("Skip oldest tick", "owes 3 ticks")
+		get(f, page, "/?job=bill&"+skipFirstTick).says("Give up the tick of bill", "never done")
+		get(f, page, "/?job=bill").says("Give up oldest tick", "owes 3 ticks")
 		done := send(f, page, http.MethodPost, "/?job=bill", skipFirstTick).is(303)
 		f.until("00:03:20")
 		get(f, page, "/"+done.Header().Get("Location")).says("is owed any more").lacks("owes")
 		get(f, status.Metrics(s), "/").has(`job_owed_ticks{quorumlock_job_name="bill"} 0`)
+	})
+}
+
+func TestAnOutageOfTheDatabaseShowsItsErrorOnce(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		var down atomic.Bool
+		var rows []schedule.Job
+		for i := range 12 {
+			r := row(fmt.Sprint("row-", i), "1 0 * * *", takes(0, nil))
+			if i < 8 {
+				r.Options = []schedule.JobOption{schedule.WithExactlyOnce()}
+			}
+			rows = append(rows, r)
+		}
+		store, refused := checkpointtest.New(), errors.New("dial: connection refused")
+		source := func(context.Context, ...string) ([]schedule.Job, error) {
+			if down.Load() {
+				return nil, refused
+			}
+			return rows, nil
+		}
+		var missed atomic.Value
+		r := f.replica("web-1", schedule.WithCheckpoints(store), schedule.WithSource(source, time.Minute),
+			schedule.WithObserver(&schedule.Observer{
+				Missed: func(e schedule.TickEvent) { missed.Store(e.Err.Error()) }}))
+		r.Start()
+		f.until("00:00:30")
+		down.Store(true)
+		store.Fail(refused)
+		f.until("00:02:00")
+		page := get(f, status.Page(r.Scheduler), "/").says("4 jobs came due and did not start",
+			"8 exactly-once jobs owe 8 ticks, since 00:01", "Owes 1 tick", "Not started")
+		if n := strings.Count(page.Body.String(), refused.Error()); n != 1 {
+			f.Errorf("the page has the error %d times, want once", n)
+		}
+		f.until("00:20:00")
+		down.Store(false)
+		f.until("00:23:00")
+		if got := fmt.Sprint(missed.Load()); !strings.Contains(got, "source of jobs could not be read") {
+			f.Errorf("got the report %q, want its cause", got)
+		}
 	})
 }

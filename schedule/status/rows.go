@@ -75,6 +75,29 @@ func (v view) sourceFailure() *message {
 	return m
 }
 
+// addSourceWait notes a tick that the source has kept from starting here, unless another replica
+// has taken it.
+func (j *job) addSourceWait(at time.Time) {
+	if t, _ := j.Last(); t.At.Before(at) && !j.isPaused() {
+		j.sourceTick = at
+	}
+}
+
+// sourceOutage is sourceFailure with the number of rows that it has kept from starting, apart from
+// those that owe their ticks.
+func (v view) sourceOutage() *message {
+	m, due := v.sourceFailure(), 0
+	for _, j := range v.jobs {
+		if !j.sourceTick.IsZero() {
+			due++
+		}
+	}
+	if m != nil && due > 0 {
+		m.What += ". " + count(due, "job") + " came due and did not start"
+	}
+	return m
+}
+
 // invalidRow explains why the named row does not run, or returns nil if it is not listed as invalid.
 func (v view) invalidRow(name string) *message {
 	i := slices.IndexFunc(v.rows.Invalid, func(r bridge.InvalidRow) bool { return r.Name == name })

@@ -47,7 +47,11 @@ func (c *cache) snapshot(current bool) *snapshot {
 		if r := known.jobs[info.Name]; r != nil {
 			j.history = *r
 		}
+		j.adoptOwed()
 		c.addSlotWait(j)
+		if v.sourceFails() {
+			j.addSourceWait(c.SourceWait(j.Name))
+		}
 		v.jobs = append(v.jobs, j)
 	}
 	return v

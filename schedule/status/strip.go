@@ -110,8 +110,8 @@ func (v view) dayStrip(j *job) (bars template.HTML, summary string) {
 	return s.html(), summary
 }
 
-var worstFirst = [...]string{"failed", "lost", "missed", "retrying", "waiting", "running",
-	"queued", "unknown", "skipped", "dropped", "paused", "ran", "taken", "open"}
+var worstFirst = [...]string{"failed", "lost", "missed", "retrying", "waiting", "owed", "running",
+	"queued", "unknown", "skipped", "dropped", "given up", "paused", "ran", "taken", "open"}
 
 // tally counts ticks by state, as in "2 failed, 38 ran", and returns the worst state.
 func tally(ticks []ledger.TickStatus) (worst, text string) {

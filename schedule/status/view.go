@@ -102,6 +102,8 @@ func (v view) runProblem(j *job) *message {
 	case overdue && !pilingUp:
 		m.State, m.What, m.For = statusNames[run.Status], "has been running for ", v.timer(startOf(run))
 		m.Why = v.describeOverdue(j, run, streak)
+	case len(streak) > 0 && streak[0].At.Equal(j.Owed) && j.isInArrears(v.now):
+		return nil // arrears describes the failure
 	case len(streak) > 0:
 		m.State, m.ofFailures = statusNames[streak[0].Status], !overdue
 		m.What, m.Why = v.describeFailures(j, streak), v.explain(j, streak[0])
@@ -233,6 +235,11 @@ func (v view) nextTick(j *job) nextTick {
 		return nextTick{None: "Removed", At: "last seen " + v.formatTime(j.seen.Truncate(time.Minute))}
 	case j.isPaused():
 		return nextTick{None: "Paused", At: "since " + v.formatTime(j.pauseStart())}
+	case j.nextAttempt().After(v.now):
+		return nextTick{In: v.timer(j.nextAttempt()),
+			At: "attempt " + v.at(j.nextAttempt().Truncate(time.Second))}
+	case j.isInArrears(v.now) && v.inactive == "":
+		return nextTick{None: "Owed ticks", At: "as soon as possible"}
 	case !j.local:
 		return nextTick{None: "Not known", At: "not a job of this replica"}
 	case v.inactive != "":

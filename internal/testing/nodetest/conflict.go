@@ -3,6 +3,7 @@ package nodetest
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
@@ -73,6 +74,23 @@ var conflictCases = func() []testCase {
 			f.announceAs(script.Announcer{}, script.Done)
 			store("2000 x 1000 2000", 1000, 2000)
 			store("")
+		}},
+		{"a report is replaced, and the newest given-up ticks are kept once each", func(f *fixture) {
+			store := func(field, value string) {
+				f.parsed(Command(script.Owed, f.keys.Hash, field, value), script.ParseCommit, script.Done)
+			}
+			if store("owed", "early"); f.ticks(5).Owed != "" {
+				f.Errorf("a report has created the hash")
+			}
+			f.announceAs(script.Announcer{}, script.Done)
+			line := func(letter string) string { return strings.Repeat(letter, 3000) }
+			for _, letter := range []string{"a", "b", "c", "c"} {
+				store("owed", letter)
+				store("givenup", line(letter))
+			}
+			if got := f.ticks(5); got.Owed != "c" || got.GivenUp != line("c")+"\n"+line("b")+"\n" {
+				f.Errorf("got %q and %d bytes, want c and two lines", got.Owed, len(got.GivenUp))
+			}
 		}},
 		{"a request without a run lock is watched for a minute", func(f *fixture) {
 			for age, letter := range map[int64]byte{0: script.Watch, 61_000: script.Done} {

@@ -56,6 +56,11 @@ func (b *Builder) Retry(job string, tick int64, retry script.Retry) *redisnode.C
 	return b.jobWrite(script.StoreRetry, new(redisnode.Common), job, tick, retry.String())
 }
 
+// Owed returns the command that writes to the field owed or givenup of a job.
+func (b *Builder) Owed(job, field, value string) *redisnode.Command {
+	return b.jobWrite(script.Owed, new(redisnode.Common), job, field, value)
+}
+
 // jobWrite returns a command that writes to a job's hash. It stays in order only with other such
 // commands of the job, so it never waits for a command about a lock.
 func (b *Builder) jobWrite(

@@ -1,6 +1,7 @@
 package jobstore
 
 import (
+	"context"
 	"strconv"
 	"strings"
 	"sync"
@@ -103,6 +104,27 @@ func (s *Store) WriteRetry(job string, tick int64, retry script.Retry) {
 	s.submit(&pendingWrite{command: s.commands.Retry(job, tick, retry)})
 }
 
+// WriteOwed replaces the report of a job's owed ticks. It does not block. The result waits for at
+// most NodeTimeout, and says whether a majority has the report. The write is not retried, because
+// it could then replace a newer report.
+func (s *Store) WriteOwed(job string, report script.OwedReport) func(context.Context) bool {
+	w := &pendingWrite{command: s.commands.Owed(job, "owed", report.String())}
+	sent := s.submit(w)
+	return func(ctx context.Context) bool {
+		select {
+		case <-sent:
+		case <-ctx.Done():
+		}
+		return int(w.accepted.Load()) >= s.majority
+	}
+}
+
+// WriteGivenUp adds to the ticks of a job that were given up, as WriteResult sends a result.
+func (s *Store) WriteGivenUp(job string, ticks script.GivenUp) (sent <-chan struct{}) {
+	return s.submit(&pendingWrite{command: s.commands.Owed(job, "givenup", ticks.String()),
+		until: time.Now().Add(retryPeriod)})
+}
+
 // submit sends a write to all nodes, after writeDelay.
 func (s *Store) submit(pending *pendingWrite) (sent <-chan struct{}) {
 	now := time.Now()
@@ -137,8 +159,8 @@ func (w *pendingWrite) Receive(r *member.Request, got member.Answer) {
 	if got.Err != nil && !got.Late && !w.until.IsZero() {
 		w.store.group.RetryResultWrite(r.Node(), w.command, w.until)
 	}
-	if !got.Late && (int(w.answers.Add(1)) == len(w.requests) ||
-		got.Err == nil && int(w.accepted.Add(1)) == w.store.majority) {
+	if !got.Late && (got.Err == nil && int(w.accepted.Add(1)) == w.store.majority ||
+		int(w.answers.Add(1)) == len(w.requests)) {
 		w.closeSent.Do(func() { close(w.sent) })
 	}
 	if got.Err != nil {

@@ -109,7 +109,7 @@ func (p *preferred) holdUntil(m *member, r *Request) time.Duration {
 	}
 	switch r.command.Script {
 	case script.Acquire, script.Await, script.Release, script.Extend, script.Inspect,
-		script.Result, script.Announce, script.Waiting, script.StoreRetry:
+		script.Result, script.Announce, script.Waiting, script.StoreRetry, script.Owed:
 		nextBatch := m.sender.lastSent + min(maxHoldBack, m.settings.NodeTimeout/8)
 		return min(nextBatch, (m.Timestamp(time.Now())+r.deadline)/2)
 	}

@@ -121,6 +121,10 @@ func (a *action) nextStep(ctx context.Context, err error) string {
 		return "wait for that run to end, or cancel it: " + a.suggest("cancel", a.job)
 	case errors.Is(err, schedule.ErrUnknownTick):
 		return "check the time; to list the ticks: " + a.suggest("history", a.job)
+	case errors.Is(err, ledger.ErrOwesEarlier):
+		return a.stepForOwed(ctx)
+	case errors.Is(err, ledger.ErrNotOwed):
+		return "to list the ticks: " + a.suggest("history", a.job)
 	case errors.Is(err, schedule.ErrTickTaken):
 		return "to list the ticks: " + a.suggest("history", a.job) +
 			"\nto start a new run instead: " + a.suggest("run", a.job)
@@ -164,6 +168,10 @@ func (a *action) pause(ctx context.Context) error {
 	}
 	a.report(actionLine{Outcome: outcomeRecorded, Pause: pause}, sentence)
 	a.out.text("A run in progress continues. To end the pause: %s\n", a.suggest("resume", a.job))
+	if h.ExactlyOnce {
+		a.out.text("The job runs exactly once, so the pause only delays its ticks: all of them run"+
+			" when you resume.\nTo give them up before that, %s.\n", whereToGiveUp)
+	}
 	if bridge.Open(a.client).Engine.Jobs().LacksAppendOnlyFile(ctx) {
 		a.out.text("The pause is on no disk, and ends if the nodes restart while no replica is" +
 			" running. To prevent that, set appendonly yes on a node.\n")
@@ -172,12 +180,18 @@ func (a *action) pause(ctx context.Context) error {
 }
 
 func (a *action) resume(ctx context.Context) error {
-	err := schedule.Resume(ctx, a.client, a.job)
-	if err == nil {
-		a.report(actionLine{Outcome: outcomeRecorded},
-			"resumed; ticks that were due during a pause are not caught up")
+	if err := schedule.Resume(ctx, a.client, a.job); err != nil {
+		return err
 	}
-	return err
+	sentence := "resumed"
+	if h := a.readDetails(ctx); h.ExactlyOnce {
+		sentence += "; the job runs exactly once, so all ticks that were due during the pause now run," +
+			" oldest first\nTo give up the rest, pause the job again, and " + whereToGiveUp + "."
+	} else if h.Schedule != "" {
+		sentence += "; ticks that were due during a pause are not caught up"
+	}
+	a.report(actionLine{Outcome: outcomeRecorded}, sentence)
+	return nil
 }
 
 func (a *action) cancel(ctx context.Context) error {
@@ -185,6 +199,9 @@ func (a *action) cancel(ctx context.Context) error {
 	if err == nil {
 		a.report(actionLine{Outcome: outcomeRecorded},
 			"cancellation recorded; a run ends when its function returns")
+		if a.readDetails(ctx).Owed.Ticks > 0 {
+			a.out.text("An owed tick is then tried again, unless you pause the job or give the tick up.\n")
+		}
 		a.out.text("To see whether it has ended: %s\n", a.suggest("history", a.job))
 	}
 	return err
@@ -204,7 +221,9 @@ func (a *action) drop(ctx context.Context) error {
 		sentence += "\n  " + ticktime.UTC(tick.At)
 	}
 	a.report(line, sentence)
-	if len(ticks) == 0 {
+	if len(ticks) == 0 && a.readDetails(ctx).ExactlyOnce {
+		a.out.text("The job runs exactly once. To give up owed ticks, %s.\n", whereToGiveUp)
+	} else if len(ticks) == 0 {
 		a.out.text("A tick waits only after a replica has found that it was missed. If all replicas"+
 			" are down,\npause the job, start a replica, and drop again: %s\n",
 			a.suggest("pause", a.job))

@@ -38,7 +38,7 @@ func (f *filter) define(set *flag.FlagSet) {
 
 func (f *filter) setStatus(text string) error {
 	var names []string
-	for f.Status = ledger.StatusOpen; f.Status <= ledger.StatusPaused; f.Status++ {
+	for f.Status = ledger.StatusOpen; f.Status <= ledger.StatusGivenUp; f.Status++ {
 		if f.Status.String() == text {
 			return nil
 		}
@@ -101,8 +101,7 @@ func (f *filter) checkRerun() error {
 
 func (f *filter) hasName(job string) bool { return strings.Contains(job, f.match) }
 
-// hasJob reports whether jobs lists a job with the given ticks, which are newest first.
-func (f *filter) hasJob(name string, ticks []ledger.TickStatus) bool {
-	return f.hasName(name) &&
-		(f.Status == ledger.StatusUnknown || len(ticks) > 0 && ticks[0].Status == f.Status)
+// hasJob reports whether jobs lists a job with the given last tick.
+func (f *filter) hasJob(name string, last ledger.TickStatus) bool {
+	return f.hasName(name) && (f.Status == ledger.StatusUnknown || last.Status == f.Status)
 }

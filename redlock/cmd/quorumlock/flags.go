@@ -143,6 +143,9 @@ func (t *tool) check() error {
 	if len(t.args) == 0 {
 		return fmt.Errorf("%w: no command; use one of %s, or -help", errUsage, known)
 	}
+	if t.args[0] == "skip" {
+		return errNoSkip
+	}
 	c, ok := commands[t.args[0]]
 	if !ok {
 		return fmt.Errorf("%w: unknown command %s; use one of %s", errUsage,

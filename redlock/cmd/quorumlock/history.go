@@ -33,6 +33,10 @@ type tickLine struct {
 	WaitsForRun bool   `json:"waits_for_run,omitempty"`
 	DroppedBy   string `json:"dropped_by,omitempty"`
 	Cause       string `json:"cause,omitempty"` // of a missed tick
+	Owed        bool   `json:"owed,omitempty"`
+	GivenUp     string `json:"given_up,omitempty"` // when
+
+	promiseLine // history, why
 
 	Pause   *pauseLine `json:"pause,omitempty"`   // history, why: the job is paused now
 	Zone    string     `json:"zone,omitempty"`    // why: the tick is at the given time in this zone
@@ -46,6 +50,7 @@ type jobLine struct {
 	Seen     string     `json:"seen"`
 	Last     *tickLine  `json:"last,omitempty"`
 	Pause    *pauseLine `json:"pause,omitempty"`
+	promiseLine
 }
 
 // A pauseLine is the pause of a job in JSON output.
@@ -105,7 +110,7 @@ func tickLineOf(job string, f ledger.TickStatus) tickLine {
 		Began: jsonTime(f.Began), Took: ms(f.Took), Error: f.Err, Attempt: f.Attempt, Token: f.Token,
 		Nodes: f.Nodes, Manual: f.Manual, Rerun: f.Rerun, FailedCalls: f.FailedCalls,
 		NextRetry: jsonTime(f.NextRetry), Waiting: f.Waiting, DroppedBy: f.DroppedBy,
-		WaitsForRun: f.WaitsForRun, Cause: f.Cause.Name()}
+		WaitsForRun: f.WaitsForRun, Cause: f.Cause.Name(), Owed: f.Owed, GivenUp: jsonTime(f.GivenUp)}
 }
 
 // jsonTime formats a time for JSON output. The zero time becomes "".
@@ -135,18 +140,22 @@ func (t *tool) jobs(ctx context.Context) error {
 	t.out.table("JOB", "SCHEDULE (UTC)", "LAST TICK", "STATUS", "SEEN")
 	var paused []jobLine
 	for _, j := range jobs {
-		if !t.filter.hasJob(j.Name, j.Ticks) {
+		newest, hasTick := j.Last()
+		if !t.filter.hasJob(j.Name, newest) {
 			continue
 		}
 		line, at, last := jobLine{Job: j.Name, Schedule: j.Schedule, Seen: jsonTime(j.Seen)}, "-", "-"
-		if len(j.Ticks) > 0 {
-			tick := tickLineOf(j.Name, j.Ticks[0])
-			line.Last, at, last = &tick, ticktime.UTC(j.Ticks[0].At), describeTick(j.Ticks[0])
+		if hasTick {
+			tick := tickLineOf(j.Name, newest)
+			line.Last, at, last = &tick, ticktime.UTC(newest.At), describeTick(newest)
+		}
+		if line.promiseLine = promiseLineOf(j.JobHistory); j.Owed.Ticks > 0 {
+			last = "[owes " + j.Owed.Count() + "] " + last
 		}
 		if line.Pause = pauseLineOf(j.JobHistory); line.Pause != nil {
 			paused, last = append(paused, line), "[paused] "+last
 		}
-		t.out.row(line, shortName(j.Name), j.Schedule, at, last,
+		t.out.row(line, shortName(j.Name), describeSchedule(j.JobHistory), at, last,
 			j.Seen.UTC().Format("2006-01-02 15:04 UTC"))
 	}
 	t.out.flush()
@@ -191,8 +200,9 @@ func (t *tool) history(ctx context.Context) error {
 	if !h.Since.IsZero() {
 		since = "; recorded since " + ticktime.UTC(h.Since)
 	}
-	t.out.text("%s: %s%s\n", printable(job), orDash(printable(h.Schedule)), since)
+	t.out.text("%s: %s%s\n", printable(job), orDash(printable(describeSchedule(h))), since)
 	t.showPause(job, pause)
+	t.showOwed(job, h.Owed)
 	if n := len(h.Waiting); n > 0 {
 		t.out.text("Ticks that wait for a catch-up run: %d. To drop them: %s\n", n,
 			t.suggest("drop", job))
@@ -201,7 +211,7 @@ func (t *tool) history(ctx context.Context) error {
 	t.out.table("TICK", "STATUS", "NODES")
 	for _, f := range h.Ticks {
 		line := tickLineOf(job, f)
-		line.Pause = pause
+		line.Pause, line.promiseLine = pause, promiseLineOf(h)
 		t.out.row(line, ticktime.UTC(f.At), describeTick(f), fmt.Sprint(f.Nodes))
 	}
 	t.out.flush()
@@ -236,7 +246,7 @@ func (t *tool) noHistoryError(
 ) error {
 	if h.Schedule != "" {
 		return fmt.Errorf("no tick of %s is recorded yet: %s%s", safetext.Quoted(job),
-			printable(h.Schedule), nextLine(t.missingJobsHint(ctx, c)))
+			printable(describeSchedule(h)), nextLine(t.missingJobsHint(ctx, c)))
 	}
 	return t.unknownJobError(ctx, c, job)
 }

@@ -28,14 +28,17 @@ const usage = `Usage: quorumlock [flags] COMMAND
   watch NAME       print a line whenever a lock changes, until interrupted or -for has elapsed
   jobs             list the scheduled jobs, each with its last tick, replica and status;
                    -match and -status filter them
-  history JOB      list the recent ticks of a job
+  history JOB      list the recent ticks of a job, and those that it owes
   why JOB TIME     show the status of one tick, or else the nearest tick. TIME is 15:04 (today),
                    or any time that the page, a log or this command shows. Without a zone it is
                    read both in UTC and in the job's time zone
   pause JOB [REASON...]
                    stop all replicas from starting the job's ticks; a run in progress continues
-  resume JOB       end the pause; the paused ticks are not caught up
-  run JOB          start a manual run on one replica, even if the job is paused
+  resume JOB       end the pause; the paused ticks are not caught up, unless the job runs exactly
+                   once: then all of them run. To prevent that, first give them up on the status
+                   page, or with Scheduler.Skip
+  run JOB          start a manual run on one replica, even if the job is paused. A job that owes
+                   ticks refuses it; rerun the oldest instead
   rerun JOB TIME   run a failed, lost, missed, skipped or paused tick again; TIME as for why.
                    If several ticks fit, rerun lists them and runs none.
                    run and rerun wait up to 20s for the run to start, but not for its result

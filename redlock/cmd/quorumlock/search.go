@@ -72,10 +72,9 @@ func (s *tickSearch) read(ctx context.Context, c *redlock.Client) (err error) {
 		if tick.At.Equal(s.first.At) {
 			s.first = tick
 		}
-		// Any requested time is in the result, but only a tick has a token or can be lost.
+		// Any requested time is in the result, even if it is no tick.
 		isListed := func(listed ledger.TickStatus) bool { return listed.At.Equal(tick.At) }
-		if (tick.Token > 0 || tick.Status == ledger.StatusLost) &&
-			!slices.ContainsFunc(s.history.Ticks, isListed) {
+		if tick.IsTick() && !slices.ContainsFunc(s.history.Ticks, isListed) {
 			s.history.Ticks = append(s.history.Ticks, tick)
 		}
 	}
@@ -142,7 +141,7 @@ func (s *tickSearch) describeNoTick() (tickLine, error) {
 	line := tickLineOf(s.job, s.first)
 	text := fmt.Sprintf("no tick of %s is recorded at %s: %s; its schedule: %s",
 		safetext.Quoted(s.job), ticktime.WithZone(s.times[0]), what,
-		orDash(printable(s.history.Schedule)))
+		orDash(printable(describeSchedule(s.history))))
 	for _, at := range s.times[1:] {
 		text += "\nnone is recorded at " + ticktime.WithZone(at) + " either"
 	}

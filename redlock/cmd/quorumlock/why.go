@@ -22,10 +22,11 @@ func (t *tool) why(ctx context.Context) error {
 	err = s.read(ctx, c)
 	pause := pauseLineOf(s.history)
 	defer t.showPause(s.job, pause)
+	defer t.showOwed(s.job, s.history.Owed)
 	ticks := s.fitting()
 	for _, f := range ticks {
 		line := tickLineOf(s.job, f)
-		line.Pause = pause
+		line.Pause, line.promiseLine = pause, promiseLineOf(s.history)
 		if zone := f.At.Location(); zone != time.UTC {
 			line.Zone = zone.String()
 		}
@@ -40,7 +41,7 @@ func (t *tool) why(ctx context.Context) error {
 		return t.noHistoryError(ctx, c, s.job, s.history)
 	}
 	line, err := s.describeNoTick()
-	line.Pause = pause
+	line.Pause, line.promiseLine = pause, promiseLineOf(s.history)
 	t.out.object(line)
 	return fmt.Errorf("%w%s", err, nextLine(t.missingVotes(ctx, c)))
 }

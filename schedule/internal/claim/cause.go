@@ -32,6 +32,14 @@ func (c *Causes) Decided() {
 	}
 }
 
+// Latest returns the latest span, or the zero value.
+func (c *Causes) Latest() ledger.CauseSpan {
+	if note := c.latest.Load(); note != nil {
+		return note.CauseSpan
+	}
+	return ledger.CauseSpan{}
+}
+
 // addTo returns the owner token of a late claim with the latest span, if there is one.
 func (c *Causes) addTo(token string) string {
 	if note := c.latest.Load(); note != nil {

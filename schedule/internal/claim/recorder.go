@@ -44,6 +44,10 @@ func NewRecorder(
 // any other method.
 func (r *Recorder) SetZones(zones string) { r.stored.Zones = zones }
 
+// SetExactlyOnce adds to the stored schedule that the job has a checkpoint. Call it before the
+// first write.
+func (r *Recorder) SetExactlyOnce() { r.stored.ExactlyOnce = true }
+
 // KeepsResults reports whether the results of runs are stored. A nil Recorder stores none.
 func (r *Recorder) KeepsResults() bool { return r != nil && r.results }
 

@@ -103,15 +103,17 @@ type Report struct {
 
 	Offset ledger.Offset // of the last tick's record
 
-	dataLoss bool // most nodes have restarted since the last tick
-	hint     bool // WithCatchUpAfterRestart might have run the ticks
+	cause    ledger.CauseSpan // why this replica last failed to start ticks
+	dataLoss bool             // most nodes have restarted since the last tick
+	hint     bool             // WithCatchUpAfterRestart might have run the ticks
 }
 
 func (j *Job) newReport(kind error, ticks []pastTick) *Report {
 	last := ticks[len(ticks)-1]
 	return &Report{Kind: kind, Job: j.name, First: ticks[0].At.UTC(), Last: last.At.UTC(),
 		Count: len(ticks), Attempt: max(last.Retry.Number-1, 1), dataLoss: last.dataLoss,
-		Offset: last.Offset, hint: j.policy.catchUp.Last > 0 && !j.policy.catchUp.AfterRestart}
+		Offset: last.Offset, hint: j.policy.catchUp.Last > 0 && !j.policy.catchUp.AfterRestart,
+		cause: j.Claimer.Causes.Latest()}
 }
 
 // withRequest adds to r whether its last tick is a manual run or a rerun, and returns r.
@@ -129,6 +131,10 @@ func (r *Report) Error() string {
 	if r.Count > 1 {
 		text += fmt.Sprintf(", and %d earlier, starting at %s", r.Count-1,
 			r.First.Format(claim.TimeLayout))
+	}
+	if c := r.cause; r.Kind == ErrTickMissed && c.Cause != ledger.CauseUnknown &&
+		c.First <= r.Last.UnixMilli() && r.First.UnixMilli() <= c.Last {
+		text += ": " + c.Cause.Text()
 	}
 	if r.dataLoss {
 		text += ": most nodes have restarted, failed over or been replaced since then," +

@@ -1,0 +1,62 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/ticktime"
+)
+
+// This file covers jobs with schedule.WithExactlyOnce.
+
+// whereToGiveUp ends a sentence about giving up ticks. This command cannot reach the checkpoint.
+const whereToGiveUp = "use the job's status page, or call Scheduler.Skip"
+
+var errNoSkip = fmt.Errorf("%w: this command cannot reach the job's database; to give up owed"+
+	" ticks, %s", errUsage, whereToGiveUp)
+
+// A promiseLine has the JSON keys that only a job with WithExactlyOnce has.
+type promiseLine struct {
+	ExactlyOnce bool   `json:"exactly_once,omitempty"`
+	OwedTicks   int    `json:"owed_ticks,omitempty"`
+	OldestOwed  string `json:"oldest_owed,omitempty"`
+	OwedCause   string `json:"owed_cause,omitempty"`
+}
+
+func promiseLineOf(h ledger.JobHistory) promiseLine {
+	return promiseLine{h.ExactlyOnce, h.Owed.Ticks, jsonTime(h.Owed.Oldest), h.Owed.Cause}
+}
+
+// describeSchedule returns the schedule of a job, and whether it runs exactly once.
+func describeSchedule(h ledger.JobHistory) string {
+	if h.ExactlyOnce {
+		return h.Schedule + " (exactly once)"
+	}
+	return h.Schedule
+}
+
+// showOwed prints what a job owes in text mode, if anything.
+func (t *tool) showOwed(job string, owed ledger.Owed) {
+	if owed.Ticks == 0 {
+		return
+	}
+	t.out.text("%s: owes %s, since %s%s. Owed ticks run by themselves, oldest first.\n",
+		printable(job), owed.Count(), ticktime.UTC(owed.Oldest), owed.Because())
+}
+
+// readDetails reads the job for the wording of a result. A failed read only costs the details.
+func (a *action) readDetails(ctx context.Context) ledger.JobHistory {
+	h, _ := readJob(ctx, a.client, a.job, 1)
+	return h
+}
+
+// stepForOwed says what the operator can do about the tick that blocks a job.
+func (a *action) stepForOwed(ctx context.Context) string {
+	owed := a.readDetails(ctx).Owed
+	if owed.Ticks == 0 {
+		return "to list the ticks: " + a.suggest("history", a.job)
+	}
+	return "to try that tick now: " + a.suggest("rerun", a.job, jsonTime(owed.Oldest)) +
+		"\nto give it up, " + whereToGiveUp
+}
