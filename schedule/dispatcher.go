@@ -142,6 +142,9 @@ func (d *dispatcher) startRequest(j *job, req script.Control, stored bool) {
 			return
 		}
 	}
+	if d.refuses(j, req, stored) {
+		return
+	}
 	var g *claim.Grant
 	var err error
 	t := j.ticks.RequestTick(req, d.times.recordTTL(j))
@@ -155,6 +158,25 @@ func (d *dispatcher) startRequest(j *job, req script.Control, stored bool) {
 	if err == nil {
 		d.runner.start(j, g, nil)
 	}
+}
+
+// refuses reports whether the job's checkpoint rules out a request. Its run would only record a
+// failure, in place of the job's own.
+func (d *dispatcher) refuses(j *job, req script.Control, stored bool) bool {
+	if j.once == nil || !isClosed(d.life.gocronStarted) {
+		return false
+	}
+	at := time.UnixMilli(req.At).UTC()
+	err := j.once.CheckRequest(d.life.ctx, at, req.Kind == script.ControlRun)
+	switch {
+	case err == nil:
+	case stored:
+		d.logRequest(req, err)
+	default:
+		d.log.Warn("schedule: manual run refused", "job", safetext.Text(j.name), "error", err)
+		d.reportSkipped(j, at, true, takenError{ErrTickTaken, err.Error()})
+	}
+	return err != nil
 }
 
 func (d *dispatcher) logRequest(req script.Control, err error) {

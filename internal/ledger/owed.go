@@ -78,20 +78,24 @@ type account struct {
 	givenUp []script.GivenUp
 	now     int64
 	settled int64 // ticks up to this time are not owed
+	pruned  int64 // up to this time, a tick may have been backfilled without a record left
 }
 
 // newAccount merges the nodes' reports. As for a run result, one node is enough.
 func newAccount(jobs []*script.Job, now int64) (a account) {
 	a.now = now
-	var last script.Job // nodes usually agree, so most texts need no parsing
+	last := &script.Job{} // nodes usually agree, so most texts need no parsing
 	for _, j := range jobs {
-		if j == nil || j.Owed == last.Owed && j.GivenUp == last.GivenUp {
+		if j == nil {
+			continue
+		}
+		if a.pruned = max(a.pruned, prunedUpTo(j)); j.Owed == last.Owed && j.GivenUp == last.GivenUp {
 			continue
 		}
 		if r := script.ParseOwedReport(j.Owed); r.Written > a.report.Written {
 			a.report = r
 		}
-		last, a.givenUp = *j, append(a.givenUp, script.ParseGivenUp(j.GivenUp)...)
+		last, a.givenUp = j, append(a.givenUp, script.ParseGivenUp(j.GivenUp)...)
 	}
 	return a
 }
@@ -108,7 +112,7 @@ func (a account) addTo(h *JobHistory, majority bool) {
 		h.addTicks(a.report.Times, a.settled)
 	}
 	for _, g := range a.givenUp {
-		h.addTicks(g.Times, h.Since.UnixMilli())
+		h.addTicks(g.Times, a.pruned)
 	}
 	slices.SortFunc(h.Ticks, func(a, b TickStatus) int { return b.At.Compare(a.At) })
 	for i := range h.Ticks {
@@ -164,7 +168,8 @@ func (h *JobHistory) Last() (TickStatus, bool) {
 // markGivenUp reports whether t was given up, and no backfill has brought it back.
 func (a account) markGivenUp(t *TickStatus) bool {
 	at := t.At.UnixMilli()
-	if at > a.settled || t.Status == StatusDone || t.Status == StatusRunning {
+	if at > a.settled || t.Status == StatusDone || t.Status == StatusRunning ||
+		at <= a.pruned && t.Token == 0 {
 		return false
 	}
 	for _, g := range a.givenUp {

@@ -242,7 +242,7 @@ func (v view) addProblems(x *index) map[*job]bool {
 		}
 		unhealthy[j] = true
 		switch onlyFailures := m.ofFailures && m.Also == nil; {
-		case grouped[j] && m.Also == nil:
+		case grouped[j] == m.problems():
 		case onlyFailures && j.isErased(j.failures()[0]):
 			erased = append(erased, m)
 		case !onlyFailures || !j.isExplainedBy(incidents):

@@ -65,6 +65,15 @@ func (v view) arrears(j *job) *message {
 		What: v.owedTicks(j) + ledger.Owed{Cause: j.OwedCause}.Because(), Why: why + v.owedError(j)}
 }
 
+// checkpointWarning describes what is wrong with a job's checkpoint, or returns nil.
+func (v view) checkpointWarning(j *job) *message {
+	if j.CheckpointWarning == "" {
+		return nil
+	}
+	return &message{Name: safetext.Text(j.Name), URL: v.jobURL(j.Name), State: "conflict",
+		What: "has an unexpected checkpoint", Why: capitalize(j.CheckpointWarning) + "."}
+}
+
 // nextAttempt returns when the oldest owed tick is tried again, or zero if that is not known.
 func (j *job) nextAttempt() time.Time {
 	t, _ := j.tickAt(j.Owed)

@@ -116,3 +116,20 @@ func TestAnOutageOfTheDatabaseShowsItsErrorOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestCheckpointsInTheFutureShareOneWarning(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		store, future := checkpointtest.New(), time.Now().Add(48*time.Hour)
+		c := schedule.Checkpoint{Done: future, Next: future.Add(time.Minute)}
+		_, err := store.Load(f.Context(), map[string]schedule.Checkpoint{"a": c, "b": c})
+		must(f, err)
+		r := f.replica("web-1", schedule.WithCheckpoints(store))
+		r.add("a", minutely, takes(0, nil), schedule.WithExactlyOnce())
+		r.add("b", minutely, takes(0, nil), schedule.WithExactlyOnce())
+		r.Start()
+		f.until("00:02:00")
+		get(f, status.Page(r.Scheduler), "/").says("2 of 2 jobs need attention", "in the future",
+			"2 jobs have unexpected checkpoints").lacks("has an unexpected")
+		get(f, status.Page(r.Scheduler), "/?job=a").says("has an unexpected checkpoint")
+	})
+}

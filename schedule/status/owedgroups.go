@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -35,14 +36,37 @@ func (v *snapshot) owedGroups() (all []owedGroup) {
 	return all[:min(len(all), maxProblems)]
 }
 
-// addOwedGroups adds one entry for each group, and returns the jobs that these entries cover.
-func (v view) addOwedGroups(x *index) map[*job]bool {
-	covered := make(map[*job]bool)
+// addCheckpointWarnings adds one entry for each warning that several jobs share, and counts it for
+// those jobs.
+func (v view) addCheckpointWarnings(x *index, covered map[*job]int) {
+	groups := make(map[string][]*job)
+	for _, j := range v.jobs {
+		if text := j.CheckpointWarning; text != "" {
+			groups[text] = append(groups[text], j)
+		}
+	}
+	for _, text := range slices.Sorted(maps.Keys(groups)) {
+		if g := groups[text]; len(g) > 1 {
+			x.Incidents = append(x.Incidents, &message{State: "conflict",
+				Why:  v.checkpointWarning(g[0]).Why,
+				What: count(len(g), "job") + " have unexpected checkpoints, such as " + excerpt(g[0].Name)})
+			for _, j := range g {
+				covered[j]++
+			}
+		}
+	}
+}
+
+// addOwedGroups adds one entry for each cause that several jobs share. It returns how many problems
+// of each job these entries cover.
+func (v view) addOwedGroups(x *index) map[*job]int {
+	covered := make(map[*job]int)
+	v.addCheckpointWarnings(x, covered)
 	for _, g := range v.owedGroups() {
 		total := ledger.Owed{Oldest: g[0].Owed, Cause: g[0].OwedCause}
 		sample := g[0]
 		for _, j := range g {
-			covered[j], total.Ticks = true, total.Ticks+j.OwedTicks
+			covered[j], total.Ticks = covered[j]+1, total.Ticks+j.OwedTicks
 			total.AtLeast = total.AtLeast || j.OwedTicks >= script.MaxCounted
 			if sample.OwedError == "" { // only a replica with the job has the database's error
 				sample = j

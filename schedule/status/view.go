@@ -70,10 +70,20 @@ type message struct {
 	ofFailures bool // the message describes only job.failures
 }
 
+// problems counts m and the messages that follow it.
+func (m *message) problems() (n int) {
+	for ; m != nil; m = m.Also {
+		n++
+	}
+	return n
+}
+
 // problem returns why a job needs attention, or nil if the job is healthy.
 func (v view) problem(j *job) *message {
 	var first *message
-	for _, m := range []*message{v.arrears(j), v.backlog(j), v.runProblem(j), v.conflict(j)} {
+	for _, m := range []*message{
+		v.checkpointWarning(j), v.arrears(j), v.backlog(j), v.runProblem(j), v.conflict(j),
+	} {
 		if m != nil {
 			m.Also, first = first, m
 		}

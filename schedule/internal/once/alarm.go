@@ -62,3 +62,9 @@ func (a *alarm) stop() {
 		a.timer.Stop()
 	}
 }
+
+func (a *alarm) isStopped() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.stopped
+}

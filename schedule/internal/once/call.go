@@ -32,6 +32,9 @@ func (j *Job) Call(ctx context.Context, r Run) error {
 		return err
 	}
 	called, stored, err := j.call(ctx, r)
+	if err != nil {
+		j.runFailed.Store(true)
+	}
 	switch {
 	case err == nil:
 	case !called && isFirst && !r.Rerun: // so a commit of this tick is another service's
@@ -89,13 +92,24 @@ func (j *Job) commit(ctx context.Context, from Checkpoint, r Run) (called bool, 
 	return called, err
 }
 
+// CheckRequest returns an error if a manual run or a rerun cannot succeed. If the Store does not
+// answer within a second, the copy decides.
+func (j *Job) CheckRequest(ctx context.Context, at time.Time, manual bool) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	_, _ = j.load(ctx)
+	c, _ := j.checkpoint()
+	j.alarm.ring() // the load may have moved the copy
+	return j.plan().refusal(c, Run{At: at, Manual: manual})
+}
+
 // refusal returns why a run may not move the checkpoint, or nil.
 func (p plan) refusal(c Checkpoint, r Run) error {
 	switch oldest, allowed := p.oldest(c), p.allows(c, r.At, r.Manual); {
 	case !allowed && oldest.After(r.At):
 		return errors.New("schedule: not run: the job's checkpoint has passed this tick")
 	case !allowed:
-		return fmt.Errorf("schedule: not run: the tick at %s must first commit, or be skipped",
+		return fmt.Errorf("schedule: not run: the tick at %s must first commit, or be given up",
 			oldest.Format(claim.TimeLayout))
 	case r.Manual && !r.At.After(p.previous(c)):
 		return fmt.Errorf("schedule: not run: by Since or WithStartAt, the next period starts at %s",

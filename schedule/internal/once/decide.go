@@ -8,8 +8,6 @@ import (
 )
 
 const (
-	// minBackoff and maxBackoff bound the time between two attempts of a tick.
-	minBackoff, maxBackoff = 5 * time.Second, 5 * time.Minute
 	// maxClockLead is how early a tick may start by this machine's clock. Nodes with a wrong date
 	// must not commit the ticks of the next year.
 	maxClockLead = time.Minute
@@ -147,5 +145,5 @@ func (a attempts) after(number int, token uint64, ended time.Time) attempts {
 	return a
 }
 
-// backoff returns the time between the last attempt and the next. count must be positive.
-func (a attempts) backoff() time.Duration { return min(minBackoff<<min(a.count-1, 10), maxBackoff) }
+// backoff returns the time between the last attempt and the next.
+func (a attempts) backoff() time.Duration { return ledger.Backoff(a.count) }

@@ -42,6 +42,8 @@ type Driver struct {
 	peeks  batcher[quorum.TickID, roster.Sighting]
 	idle   idleGroups
 
+	reports *reporter
+
 	historyReads chan struct{} // a semaphore
 
 	// A tick takes a place in these pools before its slot.
@@ -71,6 +73,7 @@ func NewDriver(config Config) *Driver {
 	}
 	d.failing, d.retries = slots.New(max(size/2-1, 1)), slots.New(max(size/2, 1))
 	d.moves = slots.New(max(size/4, 1))
+	d.reports = newReporter(d)
 	return d
 }
 

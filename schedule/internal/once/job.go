@@ -62,6 +62,10 @@ type Job struct {
 	neverCalled atomic.Int64              // the claimed tick, in ms, if no attempt has called the job
 	refused     atomic.Bool               // the last transaction could not begin
 
+	copyAsOf  atomic.Int64 // see script.OwedReport
+	runFailed atomic.Bool  // since the last report; the history then shows the tick as owed
+	reported  lastReport
+
 	mu      sync.Mutex // guards the fields below
 	copy    Checkpoint // may be out of date
 	loaded  bool
@@ -90,7 +94,12 @@ func (d *Driver) NewJob(config JobConfig, origin Origin) *Job {
 
 // Start starts the job's loop. It does nothing after Start or Stop, and does not block.
 func (j *Job) Start() {
-	j.alarm.start(j.driver.config.Claims, j.driver.config.Clock, (&loop{Job: j}).step)
+	l, d := &loop{Job: j}, j.driver
+	j.alarm.start(d.config.Claims, d.config.Clock, func(ctx context.Context) time.Time {
+		d.reports.look(j, atOnce) // the step may block
+		defer d.reports.look(j, atOnce)
+		return l.step(ctx)
+	})
 }
 
 // Stop ends the job's loop. It does not block, and a run in progress continues.

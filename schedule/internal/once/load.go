@@ -44,9 +44,11 @@ func (j *Job) load(ctx context.Context) (c Checkpoint, err error) {
 	} else if initial, err = j.firstCheckpoint(ctx, p); err != nil {
 		return c, err
 	}
+	asked := j.now()
 	if c, err = j.driver.loads.ask(ctx, loadRequest{j.name, initial}); err != nil {
 		return c, err
 	}
+	defer j.copyAsOf.Store(asked.UnixMilli())
 	switch j.update(known, c); {
 	case p.isInFuture(c, j.now()):
 		j.surprise(inFuture, "done", c.Done)

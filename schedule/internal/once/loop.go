@@ -99,7 +99,7 @@ func (l *loop) act(ctx context.Context, f facts, d decision) time.Time {
 	case setNext, adopt, enable:
 		return l.moveTo(ctx, f.checkpoint, d)
 	case awaitClock:
-		l.noteProblem(d.at, causeNodes, errClock.Error())
+		l.noteProblem(d.at, ledger.OwedByNodes, errClock.Error())
 	case backOff:
 		return earlier(l.attempts.retryAt, l.nextPoll())
 	}
@@ -118,7 +118,7 @@ func (l *loop) moveTo(ctx context.Context, from Checkpoint, d decision) time.Tim
 		reason = "runs without WithExactlyOnce"
 	}
 	if err := l.move(ctx, from, d.to, reason); err != nil {
-		l.noteProblem(d.at, causeDatabase, err.Error())
+		l.noteProblem(d.at, ledger.OwedByDatabase, err.Error())
 		return l.now().Add(minPoll).Round(minPoll)
 	}
 	switch p := l.plan(); d.action {
@@ -178,7 +178,7 @@ func (l *loop) settle(ctx context.Context, at time.Time) bool {
 func (l *loop) reload(ctx context.Context) bool {
 	_, err := l.load(ctx)
 	if err == errClock || err == errNoQuorum {
-		l.noteProblem(l.plan().initial().Next, causeNodes, err.Error())
+		l.noteProblem(l.plan().initial().Next, ledger.OwedByNodes, err.Error())
 	}
 	l.reloadAt = l.driver.idle.nextLoad(l.group, l.now())
 	return err == nil

@@ -82,7 +82,7 @@ func TestFailingTickBlocksUntilSkip(t *testing.T) {
 		s.must(r.Skip(s.Context(), "bill", j.Owed))
 		until(5.9)
 		s.wantCommits("bill", 1, 3, 4, 5)
-		s.wantFate("bill", 2, schedule.FateFailed)
+		s.wantFate("bill", 2, schedule.FateGivenUp)
 	})
 }
 
@@ -95,7 +95,9 @@ func TestActionsKeepTheOrder(t *testing.T) {
 		s.must(schedule.Cancel(s.Context(), s.operator, "bill"))
 		until(2.1)
 		_, err := schedule.Trigger(s.Context(), s.operator, "bill")
-		s.must(err)
+		if !errors.Is(err, schedule.ErrTickTaken) {
+			s.Errorf("got %v for a manual run behind an owed tick, want a refusal", err)
+		}
 		until(2.3)
 		s.wantCommits("bill")
 		_, err = schedule.Rerun(s.Context(), s.operator, "bill", minute(1))

@@ -3,20 +3,14 @@ package once
 import (
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // MaxOwed is how many owed ticks of a job are counted.
-const MaxOwed = 1000
-
-// The kinds of errors. They are values of a label in the metrics.
-const (
-	causeRun      = "run"
-	causeDatabase = "database"
-	causeSource   = "source"
-	causeNodes    = "nodes"
-)
+const MaxOwed = script.MaxCounted
 
 // Owed describes the due ticks that this replica does not know to have committed. It is zero if
 // there are none. See schedule.JobInfo.
@@ -76,7 +70,7 @@ func (j *Job) Owed() Owed {
 		owed.Attempts, owed.RetryAt = j.tried.count, j.tried.retryAt
 	}
 	if err := j.driver.loads.failure.Load(); err != nil {
-		owed.Cause, owed.Error = causeDatabase, "cannot load the checkpoint: "+(*err).Error()
+		owed.Cause, owed.Error = ledger.OwedByDatabase, "cannot load the checkpoint: "+(*err).Error()
 	} else if j.problem.at.Equal(oldest) {
 		owed.Cause, owed.Error = j.problem.cause, j.problem.text
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
 )
 
 // This file keeps a replica that cannot write, as on a standby, from claiming ticks. Its failures
@@ -38,7 +40,7 @@ func (l *loop) canCommit(ctx context.Context, f facts, at time.Time) bool {
 	})
 	if err != nil && ctx.Err() == nil {
 		l.attempts.probes++
-		l.noteProblem(at, causeDatabase, err.Error())
+		l.noteProblem(at, ledger.OwedByDatabase, err.Error())
 		if l.refused.Load() { // a single failure can be a race with another replica
 			l.surprise(cannotMove, "at", at, "error", err)
 		}

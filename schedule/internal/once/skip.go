@@ -50,6 +50,7 @@ func (j *Job) Skip(ctx context.Context, through time.Time) error {
 // skipped reports that the ticks from first through last were given up. The period of the first
 // started at from.
 func (j *Job) skipped(first, from, last time.Time) {
+	defer j.reportGivenUp(first, last)
 	j.warn("schedule: owed ticks were skipped, and their periods are given up",
 		"first", first, "from", from, "through", last)
 }

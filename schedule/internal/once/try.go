@@ -24,7 +24,7 @@ func (l *loop) try(ctx context.Context, t claim.Tick) time.Time {
 	read, _ := l.driver.config.Access.Engine.Jobs().ReadJob(ctx, l.name)
 	if !read.Answered() {
 		l.inStep = false
-		l.noteProblem(t.At, causeNodes, errNoQuorum.Error())
+		l.noteProblem(t.At, ledger.OwedByNodes, errNoQuorum.Error())
 		return l.nextPoll()
 	}
 	runs := read.Runs()
@@ -74,7 +74,7 @@ func (l *loop) countAttempt(last ledger.Run) {
 	}
 	ended := earlier(last.Began.Add(last.Took), l.now())
 	l.addAttempt(last.Attempt, last.Token, ended)
-	l.noteProblem(last.At, causeRun, cmp.Or(last.Err, "the run on "+last.Replica+" was interrupted"))
+	l.noteProblem(last.At, ledger.OwedByRun, cmp.Or(last.Err, "the run on "+last.Replica+" was interrupted"))
 }
 
 func (l *loop) addAttempt(number int, token uint64, ended time.Time) {
@@ -88,13 +88,13 @@ func (l *loop) addAttempt(number int, token uint64, ended time.Time) {
 func (l *loop) run(
 	ctx context.Context, t claim.Tick, runs ledger.Runs, slot *slots.Slot,
 ) time.Time {
-	attempt, token, cause := l.attempts.count+1, uint64(0), causeSource
+	attempt, token, cause := l.attempts.count+1, uint64(0), ledger.OwedBySource
 	l.ownToken = 0
 	if l.neverCalled.Store(0); runs.NeverCalled(t.At) {
 		l.neverCalled.Store(t.At.UnixMilli())
 	}
 	done, err := l.config.Host.Start(ctx, func(ctx context.Context) (*claim.Grant, error) {
-		cause = causeNodes
+		cause = ledger.OwedByNodes
 		g, err := l.config.Claimer.ClaimOwed(ctx, t, attempt, runs, !l.inStep)
 		if l.driver.config.Clock.Correct(); err == nil {
 			slot.Share() // the run may outlast the loop
@@ -129,7 +129,7 @@ func (l *loop) run(
 	}
 	l.inStep = false
 	l.addAttempt(attempt, token, l.now())
-	l.noteProblem(t.At, causeRun, err.Error())
+	l.noteProblem(t.At, ledger.OwedByRun, err.Error())
 	return atOnce
 }
 

@@ -1,0 +1,186 @@
+package once
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+)
+
+const (
+	// reportDelay is the time between two rounds of reports. Most ticks commit sooner.
+	reportDelay = time.Second
+	// reportRetry is when a report is repeated that no majority has stored.
+	reportRetry = 10 * time.Second
+	// Reports are sent in batches with a pause in between, so that claims do not wait behind them.
+	reportBatch, reportPause = 128, 10 * time.Millisecond
+)
+
+// A reporter stores on the nodes what the jobs of a replica owe; see ledger.Owed. It is apart from
+// the loops, because those wait for runs, slots and the database. A healthy tick causes no report.
+type reporter struct {
+	driver *Driver
+	wake   chan struct{} // capacity 1
+
+	mu      sync.Mutex         // guards the fields below
+	looks   map[*Job]time.Time // when to look at each job that may need a report
+	running bool               // the goroutine of run exists
+}
+
+// A lastReport describes the last report of a job. Only the reporter's goroutine uses it.
+type lastReport struct {
+	content reportContent
+	written int64 // in ms; 0 if a report is needed in any case
+}
+
+// reportContent is what must change to cause a report.
+type reportContent struct {
+	oldest, done int64 // in ms
+	ticks        int
+	cause        string
+}
+
+func newReporter(d *Driver) *reporter {
+	return &reporter{driver: d, wake: make(chan struct{}, 1), looks: make(map[*Job]time.Time)}
+}
+
+// look makes the reporter look at a job at a time, or sooner. It does not block.
+func (r *reporter) look(j *Job, at time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if planned, ok := r.looks[j]; ok && !planned.After(at) {
+		return
+	}
+	if r.looks[j] = at; !r.running {
+		r.running = true
+		go r.run(r.driver.config.Claims)
+	}
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
+
+// run reports until no job is left to look at, or until ctx ends.
+func (r *reporter) run(ctx context.Context) {
+	for claim.Sleep(ctx, reportDelay) {
+		jobs, wait, more := r.take(r.driver.config.Clock.Now())
+		switch {
+		case !more:
+			return
+		case len(jobs) == 0:
+			select {
+			case <-r.wake:
+			case <-time.After(clock.TimerDelay(wait)):
+			case <-ctx.Done():
+			}
+		}
+		for batch := range slices.Chunk(jobs, reportBatch) {
+			r.send(ctx, batch)
+		}
+	}
+}
+
+// take removes the jobs to look at now, and returns the time until the next look. If there are no
+// jobs at all, it records that run ends.
+func (r *reporter) take(now time.Time) (jobs []*Job, wait time.Duration, more bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.running, wait = len(r.looks) > 0, ledger.ReportInterval
+	for j, at := range r.looks {
+		if at.After(now) {
+			wait = min(wait, at.Sub(now))
+			continue
+		}
+		jobs = append(jobs, j)
+		delete(r.looks, j)
+	}
+	return jobs, wait, r.running
+}
+
+// send writes the reports that the jobs need, and waits for the nodes.
+func (r *reporter) send(ctx context.Context, jobs []*Job) {
+	sent := make(map[*Job]func(context.Context) bool)
+	for _, j := range jobs {
+		if ctx.Err() != nil || j.alarm.isStopped() {
+			continue
+		}
+		if report, needed := r.next(j); needed {
+			sent[j] = r.driver.config.Access.Engine.Jobs().WriteOwed(j.name, report)
+		}
+	}
+	for j, stored := range sent {
+		if !stored(ctx) {
+			j.reported.written = 0
+			r.look(j, j.now().Add(reportRetry))
+		}
+	}
+	if len(sent) > 0 {
+		claim.Sleep(ctx, reportPause)
+	}
+}
+
+// next returns the report that a job needs now, if any, and plans the next look. The first load
+// needs one, because the checkpoint may have been edited while no replica was up.
+func (r *reporter) next(j *Job) (report script.OwedReport, needed bool) {
+	asOf := j.copyAsOf.Load() // before the copy is read
+	c, loaded := j.checkpoint()
+	p, owed, now, last := j.plan(), j.Owed(), j.now(), j.reported
+	content := reportContent{done: last.content.done}
+	if !p.isTick(c.Done) { // no run result shows this move
+		content.done = c.Done.UnixMilli()
+	}
+	if owed.Ticks > 0 {
+		r.look(j, earlier(p.nextDue(now), now.Add(ledger.MaxQuietDelay/4)))
+	}
+	if owed.Ticks > 0 && j.isWorthReporting(owed, now) {
+		content.oldest, content.ticks, content.cause = owed.Oldest.UnixMilli(), owed.Ticks, owed.Cause
+	} else if !loaded {
+		return report, false
+	}
+	failed := j.runFailed.Swap(false)
+	expired := content.ticks > 0 && now.Sub(time.UnixMilli(last.written)) >= ledger.ReportInterval
+	if !failed && !expired && last.written != 0 && content == last.content {
+		return report, false
+	}
+	if j.reported = (lastReport{content, now.UnixMilli()}); !failed &&
+		!j.config.Claimer.Rank.Watches() {
+		return report, false
+	}
+	return script.OwedReport{TickList: p.list(p.oldest(c), now.Add(-p.delay)), Cause: owed.Cause,
+		Done: c.Done.UnixMilli(), Written: now.UnixMilli(), AsOf: asOf}, true
+}
+
+// isWorthReporting reports whether a job owes more than a healthy tick that has just become due.
+func (j *Job) isWorthReporting(owed Owed, now time.Time) bool {
+	return owed.Ticks > 1 || owed.Cause != "" || now.Sub(owed.Due) >= ledger.MaxQuietDelay ||
+		j.config.Claimer.Controls.Pause(j.name, script.Pause{}).InForce()
+}
+
+// reportGivenUp stores that the ticks from first through last were given up. It blocks for at most
+// NodeTimeout, so that the caller's next read shows them.
+func (j *Job) reportGivenUp(first, last time.Time) {
+	record := script.GivenUp{TickList: j.plan().list(first, last), When: j.now().UnixMilli()}
+	record.Before = last.UnixMilli() + 1
+	select {
+	case <-j.driver.config.Access.Engine.Jobs().WriteGivenUp(j.name, record):
+	case <-j.driver.config.Access.Done:
+	}
+}
+
+// list returns the ticks from first through a time.
+func (p plan) list(first, through time.Time) (l script.TickList) {
+	at := first
+	for ; l.Count < MaxOwed && !at.After(through); at = p.after(at) {
+		if l.Count++; l.Count <= script.MaxListed {
+			l.Times = append(l.Times, at.UnixMilli())
+		}
+	}
+	l.Before = at.UnixMilli()
+	return l
+}
