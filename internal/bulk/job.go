@@ -54,7 +54,8 @@ func (j *jobRerun) rerun(ctx context.Context, t Tick) {
 		j.report(Result{t, NotStarted, errStopped})
 	case errors.Is(err, schedule.ErrUnknownTick):
 		j.report(Result{t, NotStarted, ErrPruned})
-	case errors.Is(err, schedule.ErrTickTaken) && !errors.Is(err, schedule.ErrTickOverlap):
+	case errors.Is(err, schedule.ErrTickTaken) && !errors.Is(err, schedule.ErrTickOverlap) &&
+		!errors.Is(err, ledger.ErrNotOwed) && !errors.Is(err, ledger.ErrOwesEarlier):
 		j.report(Result{t, Taken, errTaken})
 	default:
 		j.report(Result{t, NotStarted, err})

@@ -190,6 +190,7 @@ func (a account) markOwed(t *TickStatus) {
 	case at <= a.settled:
 		t.Passed = unfinished && t.Status != StatusRunning
 		t.Committed = t.Passed && at == r.Done
+	case !t.hasCheckpoint && t.Began.UnixMilli() >= r.AsOf: // it ran without the option, in a deploy
 	case r.Names(at), unfinished:
 		t.Owed = true
 	case t.Token != 0, at > a.now:
