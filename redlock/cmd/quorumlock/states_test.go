@@ -140,7 +140,7 @@ func TestAllReadersAgreeOnEachStateOfATick(t *testing.T) {
 		for i := range 3 {
 			b.nodes.Node(i).Cut(b.conn)
 		}
-		b.must(b.conn.Close())
+		_ = b.conn.Close() // cannot release the run lock
 		b.startReplica()
 	}
 	giveUp := func(b *billing) { b.fail(); b.until(3); b.skip(2) }
