@@ -106,6 +106,9 @@ func (a account) addTo(h *JobHistory, majority bool) {
 	if !h.ExactlyOnce && len(a.givenUp) == 0 {
 		return
 	}
+	if h.ExactlyOnce {
+		h.Pruned = nil // no such tick needs a rerun
+	}
 	a.settled = a.settledBy(h.Ticks)
 	countsOwed := h.ExactlyOnce && majority
 	if countsOwed {

@@ -135,7 +135,7 @@ local function readJob(runLock, hash, counter, name)
     add(since and kept
       and string.format('%.0f', math.max(tonumber(kept), tonumber(evicts or 0), gone * 1000)))
   end
-  local selected, pruned = selectTicks(hash, job[#job - 1], job[#job])
+  local selected, pruned = selectTicks(hash, job[9], job[10])
   if pruned then
     add('pruned')
     add(pruned)
