@@ -52,7 +52,7 @@ func (l TickList) isValid() bool {
 type OwedReport struct {
 	TickList
 	Written int64  `json:"written"`
-	AsOf    int64  `json:"as_of"`           // the copy has all earlier commits; 0 if it was never loaded
+	AsOf    int64  `json:"as_of"`           // the copy has all earlier commits; 0 if never loaded
 	Cause   string `json:"cause,omitempty"` // without the error, which may hold secrets
 	Done    int64  `json:"done"`
 }

@@ -26,6 +26,8 @@ type snapshot struct {
 	starting bool              // see cache.isStarting
 	unsafe   []quorum.NodeList // the other clients' lists of nodes that are unsafe beside this one
 
+	setBackFrom time.Time // see bridge.Scheduler
+
 	rows  bridge.SourceStatus
 	slots bridge.Slots
 }
@@ -36,7 +38,7 @@ func (c *cache) snapshot(current bool) *snapshot {
 	v := &snapshot{now: c.Now(), inactive: c.inactiveReason(), nodes: c.nodes(), readAt: known.at,
 		stale: known.failed || !current}
 	v.starting, v.unsafe = c.isStarting(v.nodes), c.Lists.Unsafe()
-	v.rows, v.slots = c.Source(), c.Slots()
+	v.rows, v.slots, v.setBackFrom = c.Source(), c.Slots(), c.SetBackFrom()
 	for _, info := range c.localJobs() {
 		j := &job{JobInfo: info, local: true, quorumFailure: c.QuorumFailure(info.Name),
 			timeout: c.Timeout(info.Name), isRow: c.IsRow(info.Name)}

@@ -74,7 +74,8 @@ func (l *loop) countAttempt(last ledger.Run) {
 	}
 	ended := earlier(last.Began.Add(last.Took), l.now())
 	l.addAttempt(last.Attempt, last.Token, ended)
-	l.noteProblem(last.At, ledger.OwedByRun, cmp.Or(last.Err, "the run on "+last.Replica+" was interrupted"))
+	l.noteProblem(last.At, ledger.OwedByRun,
+		cmp.Or(last.Err, "the run on "+last.Replica+" was interrupted"))
 }
 
 func (l *loop) addAttempt(number int, token uint64, ended time.Time) {
