@@ -15,8 +15,8 @@ import (
 // Skip keeps further runs from starting, and waits about 5 s for a run in progress, or until ctx
 // ends. It fails if that run takes longer (see [Cancel]), or if the database fails.
 //
-// The error matches redlock.ErrInvalid if through is in the future, if this replica has no such job,
-// or if it has not started. It matches redlock.ErrClosed after Shutdown.
+// The error matches redlock.ErrInvalid if through is in the future, if this replica has no such
+// job, or if it has not started. It matches redlock.ErrClosed after Shutdown.
 func (s *Scheduler) Skip(ctx context.Context, job string, through time.Time) error {
 	return actionError("skip", job, s.skip(ctx, job, through))
 }

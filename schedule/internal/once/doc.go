@@ -15,6 +15,6 @@
 // another replica has committed the tick. So a healthy tick costs only its transaction. So does a
 // tick of a backlog that directly follows the replica's own commit.
 //
-// A period starts where the last one ended (plan.previous). Only Job.move and Job.commit can leave a
-// gap in a stored checkpoint, and both log the gap before they commit.
+// A period starts where the last one ended (plan.previous). Only Job.move and Job.commit can leave
+// a gap in a stored checkpoint, and both log the gap before they commit.
 package once

@@ -102,7 +102,8 @@ func (d *Driver) loadFirstUse(ctx context.Context) error {
 		d.firstUse.Store(&c.Done)
 	case d.firstUse.Swap(&started) == nil:
 		d.config.Logger.Warn("schedule: the first use of the store is in the future, so new rows reach"+
-			" back only to this replica's start; lower the checkpoint with the empty name", "done", c.Done)
+			" back only to this replica's start; lower the checkpoint with the empty name",
+			"done", c.Done)
 	}
 	return err
 }

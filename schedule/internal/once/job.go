@@ -38,7 +38,7 @@ type JobConfig struct {
 	Timeout time.Duration // of a run
 }
 
-// An Origin is what a replica has seen of a row before its present Since. It is zero for other jobs.
+// An Origin is what a replica has seen of a row before its Since. It is zero for other jobs.
 type Origin struct {
 	Edited  *Job // the row's job before an edit, which gives up no period
 	Enabled bool // the row was absent
@@ -54,8 +54,8 @@ type Job struct {
 	group  int   // see idleGroups
 	stop   sync.Once
 
-	former  *plan // see plan
-	enabled bool
+	former  *plan       // see plan
+	enabled atomic.Bool // see plan
 
 	surprises   surprises
 	unexplained atomic.Pointer[time.Time] // a commit that a load has found; see loop.explainMove
@@ -79,8 +79,8 @@ type Job struct {
 
 // NewJob returns a Job whose loop has not started.
 func (d *Driver) NewJob(config JobConfig, origin Origin) *Job {
-	j := &Job{driver: d, config: config, name: config.Claimer.Job, group: d.idle.join(),
-		enabled: origin.Enabled}
+	j := &Job{driver: d, config: config, name: config.Claimer.Job, group: d.idle.join()}
+	j.enabled.Store(origin.Enabled)
 	// A Since in the future suspends the row, and an earlier one drops nothing.
 	if old, since := origin.Edited, config.Since; old != nil && !since.IsZero() &&
 		!since.Before(old.config.Since) && !isAhead(since, j.now()) {
@@ -113,7 +113,8 @@ func (j *Job) now() time.Time { return j.driver.config.Clock.Now() }
 func (j *Job) plan() plan {
 	d, c := j.driver, &j.config
 	return plan{spec: c.Spec, delay: c.Delay, since: c.Since, firstUse: d.firstUseTime(),
-		added: later(d.config.Clock.At(c.Added), d.startTime()), former: j.former, enabled: j.enabled}
+		added: later(d.config.Clock.At(c.Added), d.startTime()), former: j.former,
+		enabled: j.enabled.Load()}
 }
 
 func (j *Job) peek(ctx context.Context, at time.Time) roster.Sighting {

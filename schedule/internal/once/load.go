@@ -29,7 +29,15 @@ func (j *Job) checkpoint() (c Checkpoint, loaded bool) {
 func (j *Job) remember(c Checkpoint) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	j.setCopy(c)
+}
+
+// setCopy replaces the copy. The caller holds j.mu.
+func (j *Job) setCopy(c Checkpoint) {
 	j.copy, j.loaded = c, true
+	if !c.Done.Before(wholeMs(j.config.Since).Add(-ms)) {
+		j.enabled.Store(false) // from now on, an earlier checkpoint is a backfill
+	}
 }
 
 // load reads the stored checkpoint into the copy, and warns if it is a surprise.
@@ -78,7 +86,7 @@ func (j *Job) update(known, c Checkpoint) {
 	case c.Done.Before(earlier(j.firstDone, known.Done)):
 		j.backfilled = later(j.backfilled, earlier(known.Done, j.now()))
 	}
-	j.copy, j.loaded = c, true
+	j.setCopy(c)
 }
 
 // firstCheckpoint returns what to store if the job has no checkpoint yet. It may read the nodes.

@@ -233,3 +233,20 @@ func TestSkipKeepsATickThatIsNotDue(t *testing.T) {
 		s.wantCommits("bill", 0)
 	})
 }
+
+func TestBackfillOfARowSurvivesUntilItsSinceIsRead(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.start(1)
+		until(1)
+		s.putRow(every(30))
+		until(2)
+		s.mu.Lock()
+		row := s.rows["bill"]
+		row.Since = minute(-30)
+		s.rows["bill"] = row
+		s.mu.Unlock()
+		s.backfill(-30)
+		until(31)
+		s.wantPeriods("bill", "-30-0 0-30")
+	})
+}

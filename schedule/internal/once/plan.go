@@ -36,7 +36,7 @@ type plan struct {
 	added    time.Time     // since when this replica has been running with this schedule
 	firstUse time.Time     // of the store
 	former   *plan         // of the row before an edit that this replica has seen, or nil
-	enabled  bool          // this replica has seen that the row was absent before since
+	enabled  bool          // the row was seen absent, and its checkpoint has not reached since
 }
 
 // earliest returns the first scheduled time that the row's Since allows.

@@ -223,8 +223,9 @@ func (p *process) databaseOptions() []schedule.Option {
 			db.errs = append(db.errs, fmt.Sprintf("%s has reported %v", p.name, e.Err))
 		}
 	}
+	log := slog.New(slog.NewMultiHandler(p.trace.Logger(p.name).Handler(), db.periods))
 	return []schedule.Option{schedule.WithCheckpoints(connection{p}),
-		schedule.WithLogger(slog.New(slog.NewMultiHandler(p.trace.Logger(p.name).Handler(), db.periods))),
+		schedule.WithLogger(log),
 		schedule.WithSource(connection{p}.rows, 20*time.Second),
 		schedule.WithObserver(&schedule.Observer{Missed: missed})}
 }
