@@ -17,9 +17,10 @@ func init() {
 		if s == nil || s.access.Engine == nil {
 			return bridge.Scheduler{}
 		}
-		v := statusView{s}
+		v, access := statusView{s}, s.access
+		access.Logger = s.log
 		return bridge.Scheduler{
-			Access: s.access, Client: s.client, Shared: &s.shared, Job: v.settings,
+			Access: access, Client: s.client, Shared: &s.shared, Job: v.settings,
 			QuorumFailure: v.quorumFailure, Uptime: v.uptime, Now: v.now, State: v.state,
 			LongestRun: s.runner.running.longest, LocalNames: v.localNames, Timeout: v.timeout,
 			Slots: s.slots.Status, SlotWait: s.slots.OldestWait, SetBackFrom: s.clock.SetBackFrom,

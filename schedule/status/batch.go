@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,9 +19,10 @@ import (
 // A batch is the reruns of one incident. They outlast the request that started them.
 type batch struct {
 	bulk.Selection
-	ticks []bulk.Tick
-	ctx   context.Context // ends when the batch is stopped or finished
-	stop  context.CancelFunc
+	ticks   []bulk.Tick
+	leftOut []string        // describes the other ticks of the incident
+	ctx     context.Context // ends when the batch is stopped or finished
+	stop    context.CancelFunc
 
 	*account // shared with earlier batches of the incident
 }
@@ -31,6 +33,10 @@ func (b *batch) isActive() bool { return b != nil && b.ctx.Err() == nil }
 // run reruns the ticks, and logs each that did not succeed.
 func (b *batch) run(client *redlock.Client, log *slog.Logger) {
 	defer b.stop()
+	if len(b.leftOut) > 0 {
+		log.Warn("status: the rerun of an incident leaves out ticks; the page lists them",
+			"from", b.From, "to", b.To, "reason", strings.Join(b.leftOut, " "))
+	}
 	succeeded := 0
 	bulk.Rerun(b.ctx, client, b.ticks, bulk.Parallel, func(r bulk.Result) {
 		if b.record(r); r.Outcome == bulk.Done {
@@ -93,24 +99,25 @@ func (all *batches) find(s bulk.Selection) *batch {
 	return nil
 }
 
-// start reruns ticks in the background. A replica works on one batch at a time. A repeated request,
+// start runs a batch in the background. A replica works on one batch at a time. A repeated request,
 // as from a double click, changes nothing.
-func (all *batches) start(on bridge.Scheduler, s bulk.Selection, ticks []bulk.Tick) error {
+func (all *batches) start(on bridge.Scheduler, b *batch) error {
+	s := b.Selection
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if len(all.latest) > 0 && all.latest[0].isActive() {
-		if b := all.latest[0]; b.Overlaps(s) && b.Covers(s.From) && b.Covers(s.To) {
+		if old := all.latest[0]; old.Overlaps(s) && old.Covers(s.From) && old.Covers(s.To) {
 			return nil
 		}
 		return errors.New("this replica is rerunning other ticks; wait for them, or stop them")
 	}
-	b := &batch{Selection: s, ticks: ticks, account: &account{results: map[tickKey]bulk.Result{}}}
+	b.account = &account{results: make(map[tickKey]bulk.Result)}
 	others := slices.Clone(all.latest)
 	if i := slices.IndexFunc(others, func(old *batch) bool { return old.Overlaps(s) }); i >= 0 {
 		b.Selection, b.account = s.Union(others[i].Selection), others[i].account
 		others = slices.Delete(others, i, i+1)
 	}
-	for _, t := range ticks {
+	for _, t := range b.ticks {
 		b.record(bulk.Result{Tick: t})
 	}
 	b.ctx, b.stop = context.WithCancel(context.Background())

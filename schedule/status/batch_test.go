@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"html"
+	"log/slog"
 	"maps"
 	"net/http"
 	"regexp"
@@ -163,8 +164,11 @@ func TestARerunKeepsItsResultsAfterTheNodesHavePrunedThem(t *testing.T) {
 		page := a.controls()
 		address := firstIncident(f, page)
 		send(f, page, "POST", address, "do=rerun").is(303)
+		f.until("00:11:00")
+		other := f.replica("web-2").controls()
+		get(f, other, "/").says("2 reruns failed, due from 00:02 to 00:04.")
 		f.until("01:15:00")
-		get(f, f.replica("web-2").controls(), address).lacks("succeeded")
+		get(f, other, address).lacks("succeeded")
 		get(f, page, address).says("Reruns: 2 failed, 4 succeeded.", errTimeout.Error())
 	})
 }
@@ -181,9 +185,19 @@ func TestARerunThatFitsNoGapNamesTheTicksThatItDisplaced(t *testing.T) {
 	})
 }
 
+// A lineCounter counts the log lines about reruns that did not start.
+type lineCounter struct{ atomic.Int64 }
+
+func (c *lineCounter) Write(line []byte) (int, error) {
+	c.Add(int64(strings.Count(string(line), "outcome=not_started")))
+	return len(line), nil
+}
+
 func TestARerunGoesOnWhenTheNodesLoseItsRecords(t *testing.T) {
 	inBubble(t, func(f *fixture) {
-		page := f.sourceOutage().a.controls()
+		var undone lineCounter
+		page := f.sourceOutage(schedule.WithLogger(slog.New(slog.NewTextHandler(&undone, nil)))).
+			a.controls()
 		send(f, page, "POST", missedTicks, "do=rerun").is(303)
 		f.until("00:07:02")
 		for _, n := range f.nodes {
@@ -191,6 +205,9 @@ func TestARerunGoesOnWhenTheNodesLoseItsRecords(t *testing.T) {
 		}
 		f.until("00:08:30")
 		get(f, page, missedTicks).says("16 could not start").lacks("working through")
+		if n := undone.Load(); n != 16 {
+			f.Errorf("the log names %d ticks as not started, want 16", n)
+		}
 	})
 }
 

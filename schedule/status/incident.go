@@ -132,7 +132,7 @@ func (v *snapshot) incidents() (all []incident) {
 	all = slices.DeleteFunc(all, func(in incident) bool {
 		return in.jobs() < minIncidentJobs || v.now.Sub(in.To) > incidentAge &&
 			!slices.ContainsFunc(in.ticks, func(t jobTick) bool {
-				return slices.ContainsFunc(t.job.failures(), in.Has)
+				return !t.job.removed && slices.ContainsFunc(t.job.failures(), in.Has)
 			})
 	})
 	slices.SortStableFunc(all, func(a, b incident) int {

@@ -100,6 +100,8 @@ func (v incidentView) obstacle(t jobTick) string {
 		return bulk.ErrPruned.Error()
 	case bulk.HasMoved(t.job.JobHistory, t.At):
 		return bulk.ErrMoved.Error()
+	case t.job.removed:
+		return "no replica has the job"
 	case t.job.isPaused():
 		return "the job is paused"
 	case !v.may(t.job.Name):
@@ -151,7 +153,8 @@ func (v incidentView) act(action string) (int, error) {
 	case v.stale:
 		return http.StatusServiceUnavailable, errors.New("the history cannot be read; check the nodes")
 	case len(ticks) > 0:
-		return http.StatusConflict, v.cache.batches.start(v.cache.Scheduler, v.incident.Selection, ticks)
+		b := &batch{Selection: v.incident.Selection, ticks: ticks, leftOut: v.leftOut()}
+		return http.StatusConflict, v.cache.batches.start(v.cache.Scheduler, b)
 	case len(v.incident.ticks) > 0 && (v.batch == nil || !v.mayStop()): // else a repeated request
 		return http.StatusForbidden, errors.New(strings.Join(v.leftOut(), " "))
 	}

@@ -191,7 +191,30 @@ func (v view) batchMessages() (all []*message) {
 			all = append(all, m)
 		}
 	}
-	return all
+	return append(all, v.otherFailedReruns()...)
+}
+
+// otherFailedReruns describes recent failed reruns that nothing else on the list of jobs shows:
+// they were requested elsewhere, and their jobs have succeeded since.
+func (v view) otherFailedReruns() []*message {
+	var s bulk.Selection
+	failed, own := 0, v.cache.batches.list()
+	for _, j := range v.jobs {
+		for _, t := range j.Ticks {
+			if !t.Rerun || t.Status != ledger.StatusFailed || j.ExactlyOnce ||
+				v.now.Sub(endOf(t)) > incidentAge || slices.Contains(j.failures(), t) ||
+				slices.ContainsFunc(own, func(b *batch) bool { return b.Covers(t.At) }) {
+				continue
+			}
+			one := bulk.Selection{Status: t.Status, From: t.At, To: t.At}
+			s, failed = cmp.Or(s, one).Union(one), failed+1
+		}
+	}
+	if failed == 0 {
+		return nil
+	}
+	return []*message{{State: "failed", URL: incidentURL(s),
+		What: count(failed, "rerun") + " failed, due " + v.period(s)}}
 }
 
 func (v incidentView) incidentRow(e entry) incidentRow {
