@@ -55,6 +55,7 @@ func TestSurfaceOfMonitoring(t *testing.T) {
 		observeControls(scheduler)
 		observeMetrics(request(status.Metrics(scheduler), "GET /metrics", "").Body.String())
 		observeTelemetry(t, reader, spans)
+		observeSkip(scheduler) // last, because it ends the job's error
 	})
 }
 
@@ -131,10 +132,14 @@ func observeControls(s *schedule.Scheduler) {
 		observe("route POST /?job=report with %s: %d", form, request(page, "POST /?job=report", form).Code)
 		synctest.Wait()
 	}
-	// The job still owes its later ticks.
+}
+
+func observeSkip(s *schedule.Scheduler) {
+	page := status.Page(s, status.WithControls(func(*http.Request, string, string) bool { return true }))
+	request(page, "GET /", "")
+	synctest.Wait()
 	owed := time.Now().UTC().Truncate(time.Minute).Add(-2 * time.Minute).Format(time.RFC3339)
 	observe("route POST /?job=owing with do=skip: %d", request(page, "POST /?job=owing", "do=skip&at="+owed).Code)
-	synctest.Wait()
 }
 
 var (
