@@ -85,6 +85,7 @@ var cases = []struct {
 	{"a silent connection does not outlast the context", sessions, testSilentConnection},
 	{"the end of the context ends a slow query", direct, testSlowQuery},
 	{"a panic is logged with its stack", []string{"PostgreSQL"}, testPanicStack},
+	{"a tick takes few round trips", append([]string{"MariaDB"}, direct...), testRoundTrips},
 	{"GORM writes in the transaction", []string{"PostgreSQL"}, testGORM},
 	{"sqlx writes in the transaction", []string{"PostgreSQL", "pq"}, testSQLX},
 	{"sqlc writes in the transaction", []string{"pgxcheckpoint"}, testSQLC},

@@ -39,7 +39,7 @@ func startRelay(t testing.TB, s server) *relay {
 	return r
 }
 
-// silenceAt calls sprung at a request that matches the pattern. That connection gets no more replies.
+// silenceAt calls sprung at a request that matches the pattern. Its replies then stop.
 func (r *relay) silenceAt(pattern string, sprung func()) {
 	r.trap.Store(&trap{regexp.MustCompile("(?is)" + pattern), sprung})
 }

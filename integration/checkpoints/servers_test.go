@@ -16,6 +16,7 @@ import (
 	_ "github.com/lib/pq"
 
 	"github.com/quorumlock/quorumlock/integration/internal/postgres"
+	"github.com/quorumlock/quorumlock/internal/testing/missing"
 	"github.com/quorumlock/quorumlock/schedule/sqlcheckpoint"
 )
 
@@ -35,21 +36,13 @@ func (s server) open(t testing.TB) *sql.DB {
 	return db
 }
 
-// missing skips a test whose database is not installed, except in CI.
-func missing(t testing.TB, reason any) {
-	if os.Getenv("CI") == "true" {
-		t.Fatal(reason)
-	}
-	t.Skip(reason)
-}
-
 // startProcess starts PostgreSQL, a standby or PgBouncer for the duration of a test.
 func startProcess(
 	t testing.TB, start func(context.Context) (*postgres.Server, error),
 ) *postgres.Server {
 	s, err := start(t.Context())
 	if errors.Is(err, postgres.ErrNotInstalled) || errors.Is(err, postgres.ErrNoBouncer) {
-		missing(t, err)
+		missing.Skip(t, err)
 	}
 	must(t, err)
 	t.Cleanup(func() { must(t, s.Close()) })
@@ -74,7 +67,7 @@ func startMariaDB(t *testing.T) server {
 		program, err = exec.LookPath("/usr/sbin/mariadbd")
 	}
 	if err != nil {
-		missing(t, "MariaDB is not installed (Debian: apt-get install mariadb-server-core)")
+		missing.Skip(t, "MariaDB is not installed (Debian: apt-get install mariadb-server-core)")
 	}
 	dir := t.TempDir()
 	must(t, os.Mkdir(filepath.Join(dir, "app"), 0o700)) // an empty database
@@ -98,7 +91,7 @@ func startMariaDB(t *testing.T) server {
 
 func startSQLite(t *testing.T) server {
 	if !slices.Contains(sql.Drivers(), "sqlite3") {
-		missing(t, "SQLite needs -tags libsqlite3 (Debian: apt-get install libsqlite3-dev)")
+		missing.Skip(t, "SQLite needs -tags libsqlite3 (Debian: apt-get install libsqlite3-dev)")
 	}
 	url := filepath.Join(t.TempDir(), "app.db") + "?_journal_mode=WAL&_busy_timeout=5000"
 	return server{dialect: sqlcheckpoint.SQLite, driver: "sqlite3", url: url, schema: "main"}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/missing"
 	"github.com/quorumlock/quorumlock/schedule/sqlcheckpoint"
 )
 
@@ -40,7 +41,7 @@ func testStricterTimeout(f *fixture) {
 
 func testFrozenReader(f *fixture) {
 	if runtime.GOOS != "linux" {
-		f.Skip("tcp_user_timeout needs Linux")
+		missing.Skip(f, "tcp_user_timeout needs Linux")
 	}
 	frozen := frozenContext{f.Context(), 3 * time.Second}
 	err := f.peer().store.Advance(frozen, "job", point(1), point(2), func(ctx context.Context) error {
