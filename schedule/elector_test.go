@@ -289,6 +289,11 @@ func TestTickAroundAHandOverIsNotFiredTwice(t *testing.T) {
 		if err := b.IsLeader(t.Context()); err != nil {
 			t.Errorf("a second job of the same tick: %v", err)
 		}
+		// After a stall, the request for the first tick can arrive last.
+		asked := b.access.Clock.Now().Add(-time.Since(fired))
+		if err := b.confirm(t.Context(), nil, asked); !errors.Is(err, errWithinGuard) {
+			t.Errorf("the old leader's tick after a later one: %v, want a refusal", err)
+		}
 	})
 }
 

@@ -2,7 +2,7 @@
 -- A new leader is refused while its clock is too close to the previous leader's last tick, because
 -- the previous leader may have run the same tick.
 --
--- KEYS  1 lease  2 hash with the fencing counter and the last tick (fields mark, by and asked)
+-- KEYS  1 lease  2 hash with the fencing counter and the last tick (mark, by, asked and prior)
 -- ARGV  1 owner token  2 the leader's clock, ms
 --       3 the minimum distance from another leader's last tick, ms  4 TTL of the hash, ms
 --
@@ -24,9 +24,15 @@ end
 -- refused until then.
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
 local tickTime = math.min(tonumber(ARGV[2]), now)
-local last = redis.call('HMGET', KEYS[2], 'mark', 'by', 'asked')
-if last[1] and last[2] ~= ARGV[1] then
-  local missing = tonumber(last[1]) + tonumber(ARGV[3]) - tickTime
+local last = redis.call('HMGET', KEYS[2], 'mark', 'by', 'asked', 'prior')
+-- prior keeps the previous leader's mark, because a leader's ticks can arrive out of order after a
+-- stall. They are not capped here, so that a step of this node's clock cannot stop the leader.
+local prior, compared = last[1], tickTime
+if last[2] == ARGV[1] then
+  prior, compared = last[4], tonumber(ARGV[2])
+end
+if prior and prior ~= '0' then
+  local missing = tonumber(prior) + tonumber(ARGV[3]) - compared
   if missing >= 0 then
     return 'm' .. head .. ' ' .. missing
   end
@@ -39,7 +45,8 @@ if stored > asked and stored < now + 3600000 then
 end
 local mark = tonumber(last[1] or '0')
 if last[2] ~= ARGV[1] or mark < tickTime or asked ~= stored then
-  redis.call('HSET', KEYS[2], 'mark', math.max(mark, tickTime), 'by', ARGV[1], 'asked', asked)
+  redis.call('HSET', KEYS[2], 'mark', math.max(mark, tickTime), 'by', ARGV[1], 'asked', asked,
+    'prior', prior or '0')
 end
 redis.call('PEXPIRE', KEYS[2], ARGV[4])
 return '+' .. head

@@ -56,10 +56,7 @@ func (s *summary) add(job string, first, last time.Time, n int, err error) {
 		s.unlogged += n
 		return
 	}
-	var attrs []any
-	if job != "" {
-		attrs = append(attrs, "job", safetext.Text(job))
-	}
+	attrs := []any{jobAttr(job)}
 	if s.period {
 		attrs = append(attrs, "since", first.UTC(), "until", last.UTC())
 	} else {

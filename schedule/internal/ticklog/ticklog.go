@@ -95,8 +95,16 @@ func (l *Log) Failed(job string, at time.Time, err error) { l.failed.add(job, at
 // that level is enabled.
 func (l *Log) Debug(message, job string, at time.Time, err error) {
 	if l.logger.Enabled(context.Background(), slog.LevelDebug) {
-		l.logger.Debug(message, "job", safetext.Text(job), "at", at, "reason", safetext.Error(err))
+		l.logger.Debug(message, jobAttr(job), "at", at, "reason", safetext.Error(err))
 	}
+}
+
+// jobAttr returns the attribute for a job's name. Handlers leave it out if the name is unknown.
+func jobAttr(job string) slog.Attr {
+	if job == "" {
+		return slog.Attr{}
+	}
+	return slog.String("job", safetext.Text(job))
 }
 
 // Decided records that the nodes have decided which replica runs the tick at the given time. That
