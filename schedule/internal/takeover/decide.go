@@ -26,7 +26,7 @@ const (
 type Age struct {
 	Shared  time.Duration // the earliest due time, if it waited in the queue of all jobs
 	Own     time.Duration // the earliest due time, if it waited in its job's own queue
-	Delayed bool          // the job is usually due on a whole second, and this call is not
+	Delayed bool          // the call does not come when the job's timer usually fires
 }
 
 // Others says which ticks the other replicas can have run.

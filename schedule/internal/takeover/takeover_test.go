@@ -139,6 +139,21 @@ func TestALateCallMayBeForAnOldTick(t *testing.T) {
 	}
 }
 
+func TestAReturningLeaderDoubtsOnlyDelayedCalls(t *testing.T) {
+	t.Parallel()
+	for after, want := range map[time.Duration]Verdict{9 * s: Run, 9400 * ms: Run, 9700 * ms: Refuse} {
+		r := replica{NewTracker(1, guard, 30*s, clock.Reading{Wall: tick - 2400*ms})}
+		r.Started(r.ask("a"))
+		r.pass(3 * s)
+		r.refuse("b", 0)
+		r.lead()
+		r.pass(after - 3*s)
+		if got, _ := r.Check(r.ask("a")); got != want {
+			t.Errorf("%v after its run began: got %d, want %d", after, got, want)
+		}
+	}
+}
+
 func TestCallsThatNeverPauseRunAgain(t *testing.T) {
 	t.Parallel()
 	r := replica{NewTracker(1, guard, 30*s, clock.Reading{Wall: tick})}

@@ -142,8 +142,10 @@ func (t *Tracker) enqueue(j *job, asked clock.Reading) Age {
 	if suspended := interval - (asked.Mono - j.asked.Mono); suspended > askDelay {
 		j.earliest = min(j.earliest, t.shared.earliest-suspended)
 	}
-	return Age{Shared: t.shared.earliest, Own: j.earliest,
-		Delayed: j.onSecond && asked.Wall%time.Second >= askDelay && interval < maxRun}
+	// A crontab's timer fires on a whole second, and that of most DurationJobs after whole seconds.
+	byTimer := asked.Wall%time.Second < askDelay ||
+		!j.onSecond && (interval-interval.Round(time.Second)).Abs() < askDelay
+	return Age{Shared: t.shared.earliest, Own: j.earliest, Delayed: !byTimer && interval < maxRun}
 }
 
 // Forget drops a job whose key is no longer in use. gocron's Update gives a job a new key and keeps
