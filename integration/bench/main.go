@@ -27,7 +27,7 @@ import (
 // suites are the measurements, by name. Each returns its table, even if it fails.
 var suites = map[string]func(context.Context, *run) (report.Table, error){
 	"locks": locks, "handoff": handoffs, "election": elections, "tick": ticks, "fleet": fleet,
-	"idle": idle,
+	"idle": idle, "elector": electors,
 	"schedulers": func(ctx context.Context, r *run) (report.Table, error) {
 		result, err := schedulers.Measure(ctx, r.progress)
 		for _, failure := range result.Failures() {
@@ -37,7 +37,7 @@ var suites = map[string]func(context.Context, *run) (report.Table, error){
 	},
 }
 
-const suiteNames = "locks, handoff, election, tick, fleet, idle or schedulers"
+const suiteNames = "locks, handoff, election, tick, fleet, idle, schedulers or elector"
 
 const (
 	defaultNodes = 5
