@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"github.com/go-co-op/gocron/v2"
 
@@ -23,7 +24,7 @@ func main() {
 		log.Fatal(err)
 	}
 	defer client.Close()
-	elector, err := schedule.NewElector(client, "cron")
+	elector, err := schedule.NewElector(client, "cron", schedule.WithTakeover(30*time.Second))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -32,7 +33,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	_, err = scheduler.NewJob(gocron.CronJob("*/2 * * * * *", true),
+	_, err = scheduler.NewJob(gocron.CronJob("*/20 * * * * *", true),
 		gocron.NewTask(func() { log.Print("sending the invoices") }))
 	if err != nil {
 		log.Fatal(err)

@@ -51,12 +51,12 @@ func TestWithLocker(t *testing.T) {
 }
 
 func withElector(client *redlock.Client) (gocron.Scheduler, *schedule.Elector, error) {
-	elector, err := schedule.NewElector(client, "cron") // close it when the replica stops
+	elector, err := schedule.NewElector(client, "cron", schedule.WithTakeover(30*time.Second))
 	if err != nil {
 		return nil, nil, err
 	}
 	scheduler, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
-	return scheduler, elector, err
+	return scheduler, elector, err // close the elector after the scheduler's Shutdown
 }
 
 func TestWithElector(t *testing.T) {

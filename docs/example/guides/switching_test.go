@@ -1,0 +1,104 @@
+package guides
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+func splitAt(cutover time.Time, task func()) (oldTask, newTask func()) {
+	only := func(before bool) func() {
+		return func() {
+			if time.Now().Before(cutover) == before {
+				task()
+			}
+		}
+	}
+	return only(true), only(false)
+}
+
+// startWay runs a task every five minutes in one of the three ways.
+func startWay(t *testing.T, way string, client *redlock.Client, task func()) (stop func() error) {
+	when := gocron.CronJob("*/5 * * * *", false)
+	if way == "Scheduler" {
+		s, err := schedule.New(client)
+		check(t, err)
+		_, err = s.Add("job", when, func(context.Context, schedule.Tick) error { task(); return nil })
+		check(t, err)
+		s.Start()
+		return func() error { return s.Shutdown(t.Context()) }
+	}
+	var s gocron.Scheduler
+	var elector *schedule.Elector
+	var err error
+	if way == "Locker" {
+		s, err = withLocker(client)
+		stop = func() error { return s.Shutdown() }
+	} else {
+		s, elector, err = withElector(client)
+		stop = func() error { return errors.Join(s.Shutdown(), elector.Close()) }
+	}
+	check(t, err)
+	_, err = s.NewJob(when, gocron.NewTask(task), gocron.WithName("job"))
+	check(t, err)
+	s.Start()
+	return stop
+}
+
+func TestSwitchingRunsEachTickOnce(t *testing.T) {
+	t.Parallel()
+	ways := []string{"Scheduler", "Locker", "Elector"}
+	for _, from := range ways {
+		for _, to := range ways {
+			if from != to {
+				t.Run(from+" to "+to, func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) { switchWays(t, from, to) })
+				})
+			}
+		}
+	}
+}
+
+// switchWays follows the guide with two replicas. A tick is due after each replacement.
+func switchWays(t *testing.T, from, to string) {
+	nodes := redlocktest.Start(t, 1)
+	nodes.Node(0).Delay(time.Millisecond)
+	var runs atomic.Int32
+	task := func() { runs.Add(1) }
+	var stops [2][]func() error
+	deploy := func(tasks map[string]func()) {
+		for i := range stops {
+			for _, stop := range stops[i] {
+				check(t, stop())
+			}
+			stops[i] = nil
+			client := newClient(t, nodes)
+			for way, task := range tasks {
+				stops[i] = append(stops[i], startWay(t, way, client, task))
+			}
+			if tasks != nil {
+				time.Sleep(5 * time.Minute)
+				if got := runs.Swap(0); got != 1 {
+					t.Errorf("the tick before %v ran %d times", time.Now(), got)
+				}
+			}
+		}
+	}
+	time.Sleep(150 * time.Second)
+	deploy(map[string]func(){from: task})
+	if from == "Elector" || to == "Elector" {
+		oldTask, newTask := splitAt(time.Now().Add(10*time.Minute), task)
+		deploy(map[string]func(){from: oldTask, to: newTask})
+	}
+	deploy(map[string]func(){to: task})
+	deploy(nil)
+}
