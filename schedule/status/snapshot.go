@@ -30,8 +30,6 @@ type snapshot struct {
 
 	rows  bridge.SourceStatus
 	slots bridge.Slots
-
-	setBackFrom time.Time // see gocronx.Clock.SetBackFrom
 }
 
 // snapshot combines this replica's jobs with the cached data from the nodes.
