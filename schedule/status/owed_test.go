@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"html"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -98,13 +99,14 @@ func TestAnOutageOfTheDatabaseShowsItsErrorOnce(t *testing.T) {
 		r := f.replica("web-1", schedule.WithCheckpoints(store), schedule.WithSource(source, time.Minute),
 			schedule.WithObserver(&schedule.Observer{
 				Missed: func(e schedule.TickEvent) { missed.Store(e.Err.Error()) }}))
+		r.add("bill", "1 0 * * *", takes(0, nil), schedule.WithExactlyOnce())
 		r.Start()
 		f.until("00:00:30")
 		down.Store(true)
 		store.Fail(refused)
 		f.until("00:02:00")
 		page := get(f, status.Page(r.Scheduler), "/").says("4 jobs came due and did not start",
-			"8 exactly-once jobs owe 8 ticks, since 00:01", "Owes 1 tick", "Not started")
+			"9 exactly-once jobs owe 9 ticks, since 00:01", "Owes 1 tick", "Not started")
 		if n := strings.Count(page.Body.String(), refused.Error()); n != 1 {
 			f.Errorf("the page has the error %d times, want once", n)
 		}
@@ -131,5 +133,19 @@ func TestCheckpointsInTheFutureShareOneWarning(t *testing.T) {
 		get(f, status.Page(r.Scheduler), "/").says("2 of 2 jobs need attention", "in the future",
 			"2 jobs have unexpected checkpoints").lacks("has an unexpected")
 		get(f, status.Page(r.Scheduler), "/?job=a").says("has an unexpected checkpoint")
+	})
+}
+
+func TestGivingUpAllTicksEndsTheAlertsOfEveryReplicaAtOnce(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		store := checkpointtest.New()
+		page := status.Page(f.blockedReplica(store).Scheduler, status.WithControls(permitAll))
+		other := f.blockedReplica(store).Scheduler
+		f.until("00:30:06")
+		form := "do=skip&at=2000-01-01T00%3A30%3A06Z"
+		get(f, page, "/?job=bill").has(html.EscapeString(form) + `">Give up all owed ticks`)
+		send(f, page, http.MethodPost, "/?job=bill", form).is(303)
+		get(f, status.Metrics(other), "/").has(`job_owed_ticks{quorumlock_job_name="bill"} 0`,
+			`job_failures{quorumlock_job_name="bill"} 0`)
 	})
 }
