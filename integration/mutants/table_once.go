@@ -9,7 +9,7 @@ var onceMutants = []Mutant{
 		Old:     "at.After(c.Done) && at.Before(oldest)",
 		New:     "at.After(c.Done)",
 		Package: "./schedule/internal/once",
-		Run:     "^TestActionsKeepTheOrder$",
+		Run:     "^TestManualRunCannotOvertakeAnOwedTick$",
 	},
 	{
 		Name:    "an owed tick from before the replica's start is dropped",

@@ -132,3 +132,13 @@ func TestIdleJobsWakeInFullGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestManualRunCannotOvertakeAnOwedTick(t *testing.T) {
+	t.Parallel()
+	p := plan{spec: specOf(t, gocron.DurationJob(10*time.Minute)), added: minute(5)}
+	for at, want := range map[int]bool{5: false, 15: true, 25: false} {
+		if got := p.allows(Checkpoint{minute(10), minute(20)}, minute(at), true); got != want {
+			t.Errorf("a manual run at minute %d: got %v, want %v", at, got, want)
+		}
+	}
+}
