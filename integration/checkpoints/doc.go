@@ -1,4 +1,4 @@
-// Package checkpoints tests that the checkpoint stores behave alike: package sqlcheckpoint with each
+// Package checkpoints tests that the checkpoint stores behave alike: sqlcheckpoint with each
 // driver and with Config.Begin, pgxcheckpoint and checkpointtest. It starts its own PostgreSQL,
 // standby, PgBouncer and MariaDB, and is part of "make integration SUITE=change".
 //

@@ -22,7 +22,8 @@ func buildCurrent(t testing.TB) program {
 }
 
 func buildReleased(t testing.TB) program {
-	return program{"v0.5.0", release.BuildIn(t, "e8ea8293", "integration", "testdata/replica/main.go")}
+	binary := release.BuildIn(t, "e8ea8293", "integration", "testdata/replica/main.go")
+	return program{"v0.5.0", binary}
 }
 
 // A service has replica processes, one node, and empty tables in PostgreSQL.

@@ -26,7 +26,7 @@ func (r *Result) Table() report.Table {
 			} {
 				cells = append(cells, fmt.Sprint(n))
 			}
-			if row.fault == noFault && len(row.Delays) > 0 {
+			if len(row.Delays) > 0 {
 				for _, q := range []float64{0.5, 0.99} {
 					delay := stats.Quantile(row.Delays, q)
 					cells = append(cells, fmt.Sprintf("%.1f ms", delay.Seconds()*1000))
@@ -55,7 +55,8 @@ func (r *Result) method() string {
 		" with `appendonly yes`, and PostgreSQL (%s) with its defaults. Most jobs are due less"+
 		" often, so read lost ticks as seconds without scheduling. River is %s, and DBOS %s.",
 		replicas, runTime, cmp.Or(r.postgresVersion, "not run"),
-		r.versions["github.com/riverqueue/river"], r.versions["github.com/dbos-inc/dbos-transact-golang"])
+		r.versions["github.com/riverqueue/river"],
+		r.versions["github.com/dbos-inc/dbos-transact-golang"])
 }
 
 func columns() []report.Column {
