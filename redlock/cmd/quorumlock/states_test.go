@@ -182,7 +182,11 @@ func TestAllReadersAgreeOnEachStateOfATick(t *testing.T) {
 			plain: state{schedule.FateLost, "lost: began on web-1", "Lost", 1, 0},
 			once:  state{open, "attempt 1 on web-1 was interrupted", "Interrupted", 0, 2}},
 		"without the database": {tick: 2, plain: done, once: owed(1),
-			arrange: func(b *billing) { b.store.Fail(errors.New("refused")) }},
+			arrange: func(b *billing) {
+				// After an idle load that fails, the replica would make no attempt.
+				b.advance(time.Until(minute(1)) - time.Microsecond)
+				b.store.Fail(errors.New("refused"))
+			}},
 		"given up": {tick: 1, arrange: giveUp,
 			once: state{givenUp, "00:03:00 UTC; attempt 5 failed on web-1: no price", "Given up", 0, 0}},
 		"given up untried": {tick: 2, arrange: giveUp,
