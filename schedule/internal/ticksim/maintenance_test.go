@@ -103,6 +103,10 @@ func (db *database) toggleOption() {
 		return
 	}
 	db.periods.allow("switched", db.plainSince.Add(-time.Minute), time.Now())
+	// Ticks that were still owed count as run too, if the nodes have forgotten them.
+	if c, ok := db.store.Load().Get("switched"); ok {
+		db.periods.allow("switched", c.Next, db.plainSince)
+	}
 	db.plainSince = time.Time{}
 }
 
