@@ -28,6 +28,14 @@ type rerunLine struct {
 	Last  string `json:"last_time,omitempty"`
 }
 
+// A leftOutLine counts ticks that `rerun-all -json` would not run. Time is that of the first.
+type leftOutLine struct {
+	tickLine
+	Reason string `json:"left_out"`
+	Count  int    `json:"count"`
+	Last   string `json:"last_time"`
+}
+
 // selectedTicks is what the filter selects, by job.
 type selectedTicks struct {
 	ticks   []bulk.Tick
@@ -69,6 +77,8 @@ func (a *action) rerunAll(ctx context.Context) error {
 	}
 	a.out.flush()
 	for _, l := range selected.leftOut {
+		a.out.object(leftOutLine{tickLineOf(l.job, l.TickStatus), l.reason.Error(), l.Count,
+			jsonTime(l.Last)})
 		a.out.text("%v\n", l)
 	}
 	a.out.text("\nTicks: %d. This was a dry run. To rerun them, %d jobs at a time, add -yes.\n"+

@@ -74,6 +74,8 @@ func TestRerunAllNamesTheTicksThatItLeavesOut(t *testing.T) {
 		s.call("rerun-all", "-since=1h").want(s.T, exitOK, "Ticks: 0.",
 			"report at 2000-01-01 00:02:00 UTC: not run: the history no longer",
 			"sync at 2000-01-01 00:02:00 UTC: not run: the job's schedule has changed")
+		s.wantJSON(exitOK, []string{"rerun-all", "-since=1h"}, `"fate":"missed"`, `"count":1`,
+			`"left_out":"the history no longer`, `"left_out":"the job's schedule has changed`)
 		s.wantJSON(exitOther, []string{"rerun-all", "-since=1h", "-yes"}, "ticks left out (2)",
 			`"outcome":"not_started"`, `"count":1`)
 	})
