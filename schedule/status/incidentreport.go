@@ -160,6 +160,8 @@ func progress(subject string, entries []entry, b *batch) *message {
 	for _, e := range entries {
 		if counts[e.stage] += e.count(); e.stage <= stageSkipped {
 			m.State = "failed"
+		} else if m.State == "ran" && (e.stage == stagePruned || e.stage == stageLeft) {
+			m.State = statusNames[e.Status]
 		}
 	}
 	var parts []string
@@ -181,32 +183,34 @@ func progress(subject string, entries []entry, b *batch) *message {
 
 // batchMessages describes this replica's batches that are active, or recent and left ticks undone.
 func (v view) batchMessages() (all []*message) {
+	var recent []*batch
 	for _, b := range v.cache.batches.list() {
 		results, age := b.read()
 		if age > incidentAge && !b.isActive() {
 			continue
 		}
+		recent = append(recent, b)
 		m := progress("Reruns of the ticks "+v.period(b.Selection), v.entries(b.Selection, results), b)
 		if m.URL = incidentURL(b.Selection); m.State != "ran" {
 			all = append(all, m)
 		}
 	}
-	return append(all, v.otherFailedReruns()...)
+	return append(all, v.otherFailedReruns(recent)...)
 }
 
-// otherFailedReruns describes recent failed reruns that nothing else on the list of jobs shows:
-// they were requested elsewhere, and their jobs have succeeded since.
-func (v view) otherFailedReruns() []*message {
+// otherFailedReruns describes recent failed or lost reruns that nothing else on the list of jobs
+// shows: they are in none of this replica's own batches, and their jobs have succeeded since.
+func (v view) otherFailedReruns(own []*batch) []*message {
 	var s bulk.Selection
-	failed, own := 0, v.cache.batches.list()
+	failed := 0
 	for _, j := range v.jobs {
 		for _, t := range j.Ticks {
-			if !t.Rerun || t.Status != ledger.StatusFailed || j.ExactlyOnce ||
-				v.now.Sub(endOf(t)) > incidentAge || slices.Contains(j.failures(), t) ||
+			if !t.Rerun || !isRerunnable(t) || j.ExactlyOnce ||
+				v.now.Sub(startOf(t))-t.Took > incidentAge || slices.Contains(j.failures(), t) ||
 				slices.ContainsFunc(own, func(b *batch) bool { return b.Covers(t.At) }) {
 				continue
 			}
-			one := bulk.Selection{Status: t.Status, From: t.At, To: t.At}
+			one := bulk.Selection{Status: ledger.StatusFailed, From: t.At, To: t.At}
 			s, failed = cmp.Or(s, one).Union(one), failed+1
 		}
 	}

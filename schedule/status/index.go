@@ -98,7 +98,7 @@ func (v view) index() index {
 	}
 	v.addRows(&x, unhealthy)
 	x.Others = v.describeOthers(len(v.jobs) - local)
-	x.layout = v.layout(v.headline(len(unhealthy), local, paused),
+	x.layout = v.layout(v.headline(len(unhealthy), len(x.Incidents), local, paused),
 		len(unhealthy) > 0 || x.Source != nil || x.Invalid != nil || x.Findings != nil)
 	return x
 }
@@ -182,7 +182,7 @@ func (v view) describeOthers(read int) string {
 
 // headline returns the sentence at the top of the page. It calls jobs on time only if that is
 // known. So it counts only this replica's jobs, because any other job may have been removed.
-func (v view) headline(problems, local, paused int) string {
+func (v view) headline(problems, incidents, local, paused int) string {
 	jobs := len(v.jobs)
 	switch {
 	case len(v.unsafe) > 0:
@@ -223,6 +223,8 @@ func (v view) headline(problems, local, paused int) string {
 		return "This replica has no jobs"
 	case paused == local:
 		return countWithVerb(paused, "job") + " paused"
+	case incidents > 0:
+		return "Some earlier ticks did not succeed"
 	case paused > 0:
 		return countWithVerb(local-paused, "job") + " on time, " + countWithVerb(paused, "job") + " paused"
 	case local == 1:
