@@ -100,8 +100,10 @@ func rerunUnchanged(
 			return ErrTickTaken
 		case a.history.Pause.Pause().InForce():
 			return ErrJobPaused
+		case !storedSchedule(a.history).Keeps(at): // edited since the caller's check
+			return ErrNotStarted
 		}
-		req.Reason = bulkReason
+		req.Reason = bulkReason(a.history.Schedule)
 		tick, err = a.request(ctx, req)
 		return err
 	})

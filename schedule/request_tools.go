@@ -2,6 +2,8 @@ package schedule
 
 import (
 	"context"
+	"fmt"
+	"hash/crc32"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
@@ -14,8 +16,11 @@ import (
 
 // This file has the variants of Trigger and Rerun that the status page and the command use.
 
-// bulkReason marks a request that is part of a rerun of many ticks.
-const bulkReason = "bulk"
+// bulkReason marks a request that is part of a rerun of many ticks. It names the stored schedule
+// against which the sender has checked the tick. A single rerun has no reason.
+func bulkReason(description string) string {
+	return fmt.Sprintf("bulk-%08x", crc32.ChecksumIEEE([]byte(description)))
+}
 
 // storedSchedule implements bridge.StoredSchedule.
 func storedSchedule(h ledger.JobHistory) bridge.Schedule {
@@ -23,10 +28,11 @@ func storedSchedule(h ledger.JobHistory) bridge.Schedule {
 }
 
 // refusesBulkRerun reports whether req belongs to a rerun of many ticks, and is for a time from
-// which the one-time job has moved. The sender may not have known that yet.
+// which the row has moved without the sender's knowledge. If only the spread has changed, the
+// sender asks again once it has read the new schedule.
 func (j *job) refusesBulkRerun(req script.Control) bool {
-	return req.Kind == script.ControlRerun && req.Reason == bulkReason && j.spec.IsOneTime() &&
-		!j.spec.Has(time.UnixMilli(req.At))
+	return req.Kind == script.ControlRerun && req.Reason != "" &&
+		req.Reason != bulkReason(j.ticks.Recorder.Description()) && !j.spec.Has(time.UnixMilli(req.At))
 }
 
 // triggerOnce implements bridge.TriggerOnce.

@@ -18,6 +18,8 @@ const (
 	minTurnWait = time.Minute
 	// minResultWait is how long a rerun without a result keeps further ticks waiting, at least.
 	minResultWait = 10 * time.Minute
+	// maxReadGap is how long ticks keep waiting for their turn while the history cannot be read.
+	maxReadGap = 30 * time.Second
 	// The bounds of the time between two reads.
 	minPoll, maxPoll = 200 * time.Millisecond, 2 * time.Second
 )
@@ -39,6 +41,7 @@ type jobRerun struct {
 	report func(Result)
 
 	history ledger.JobHistory // the latest that a majority has returned
+	readAt  time.Time         // of history, by this process's clock
 }
 
 // rerun runs one tick, and reports it and the ticks that were skipped because of it.
@@ -68,7 +71,7 @@ func (j *jobRerun) read(ctx context.Context, t Tick) (ledger.TickStatus, error) 
 	if err := j.access.ReadError("read history", j.name, errs, err); err != nil {
 		return t.TickStatus, err
 	}
-	j.history = h
+	j.history, j.readAt = h, time.Now()
 	for _, found := range h.Ticks {
 		if found.At.Equal(t.At) {
 			return found, nil
@@ -82,6 +85,9 @@ func (j *jobRerun) start(ctx context.Context, t Tick) (mayStart bool, err error)
 	var turn turn
 	for began := time.Now(); ctx.Err() == nil; pause(ctx, began) {
 		status, err := j.read(ctx, t)
+		if errors.Is(err, redlock.ErrNoQuorum) && time.Since(j.readAt) < maxReadGap {
+			continue
+		}
 		if err != nil {
 			return false, err
 		}
@@ -94,8 +100,8 @@ func (j *jobRerun) start(ctx context.Context, t Tick) (mayStart bool, err error)
 			continue
 		}
 		mayStart, err = bridge.RerunUnchanged(ctx, j.client, t.Job, t.At, t.Token)
-		if errors.Is(err, schedule.ErrNotStarted) && j.hasMoved(ctx, t) {
-			return false, ErrMoved
+		if errors.Is(err, schedule.ErrNotStarted) && !isLastTry && j.hasNewSchedule(ctx, t) {
+			continue
 		}
 		if isLastTry || !errors.Is(err, schedule.ErrTickOverlap) {
 			return mayStart, err
@@ -104,11 +110,12 @@ func (j *jobRerun) start(ctx context.Context, t Tick) (mayStart bool, err error)
 	return false, ctx.Err()
 }
 
-// hasMoved reports whether the schedule has lost a tick. A replica reads a row before it serves a
-// request, and may only then find an edit.
-func (j *jobRerun) hasMoved(ctx context.Context, t Tick) bool {
+// hasNewSchedule reports whether the schedule has changed since the last read. A replica reads a
+// row before it serves a request, and may only then find an edit.
+func (j *jobRerun) hasNewSchedule(ctx context.Context, t Tick) bool {
+	before := j.history.Schedule
 	_, err := j.read(ctx, t)
-	return err == nil && HasMoved(j.history, t.At)
+	return err == nil && j.history.Schedule != before
 }
 
 // awaitResult waits for the end of a rerun that has started.

@@ -133,7 +133,7 @@ func checkRerunAfterOutage(f *fixture, minutes int) {
 	want := strings.Replace(fmt.Sprintf("%d failed, %d no longer recorded, %d succeeded.", failed,
 		missed-reruns, reruns-failed), " 0 no longer recorded,", "", 1)
 	f.Log(missed, "missed:", want)
-	get(f, page, "/").says(want)
+	get(f, page, "/").says(want).lacks("on time")
 	get(f, page, address).says("Reruns: " + want)
 	get(f, f.replica("web-2").controls(), address).says("Reruns: " + want)
 }
@@ -170,6 +170,55 @@ func TestARerunKeepsItsResultsAfterTheNodesHavePrunedThem(t *testing.T) {
 		f.until("01:15:00")
 		get(f, other, address).lacks("succeeded")
 		get(f, page, address).says("Reruns: 2 failed, 4 succeeded.", errTimeout.Error())
+	})
+}
+
+func TestTicksThatARerunLeftOutStayOnTheListOfJobs(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a, _ := f.longOutage(10*time.Minute, takes(0, nil), "*/10 * * * * *", "2 0 * * *", "2 0 * * *")
+		page := a.controls()
+		send(f, page, "POST", firstIncident(f, page), "do=rerun").is(303)
+		time.Sleep(time.Minute) // too few jobs remain for an incident
+		get(f, page, "/").says("no longer recorded").lacks("on time")
+	})
+}
+
+func TestARerunThatWasLostWithItsReplicaIsShownOnAnother(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a, _ := f.longOutage(time.Minute, func(_ context.Context, t schedule.Tick) error {
+			if t.Rerun {
+				time.Sleep(time.Minute)
+			}
+			return nil
+		}, minutely, minutely, minutely)
+		send(f, a.controls(), "POST", firstIncident(f, a.controls()), "do=rerun").is(303)
+		time.Sleep(2 * time.Second)
+		for _, link := range a.links {
+			link.Faults().Partition(true)
+		}
+		b := f.replica("web-2")
+		for i := range 3 {
+			b.add(fmt.Sprint("row-", i), minutely, takes(0, nil))
+		}
+		b.Start()
+		f.until("00:09:30")
+		get(f, b.controls(), "/").says("Some earlier ticks did not succeed", "3 reruns failed")
+	})
+}
+
+func TestARerunOutlastsAShortLossOfQuorum(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a, _ := f.longOutage(3*time.Minute, takes(20*time.Second, nil), minutely, minutely, minutely)
+		page := a.controls()
+		address := firstIncident(f, page)
+		send(f, page, "POST", address, "do=rerun").is(303)
+		f.until("00:06:50") // the reruns wait for the ticks of 00:07
+		f.freeze(2)
+		f.until("00:06:55")
+		f.freeze(0)
+		f.until("00:11:00")
+		get(f, page, address).says("Reruns: 9 succeeded.")
+		get(f, page, "/").says("All 3 jobs are on time")
 	})
 }
 
@@ -263,12 +312,13 @@ func checkRerunOfEditedRows(f *fixture, loaded bool) {
 	a := f.replica("web-1", schedule.WithSource(
 		func(context.Context, ...string) ([]schedule.Job, error) {
 			rows := []schedule.Job{reminder("moved", 2), row("longer", "2 0 * * *", run),
-				row("spread", "2 0 * * *", run), reminder("same", 2)}
+				row("spread", "2 0 * * *", run), reminder("same", 2), row("later", "2 0 * * *", run)}
 			if down.Load() {
 				return nil, errTimeout
 			}
 			if edited.Load() {
 				rows[0], rows[1] = reminder("moved", 10), row("longer", "2 0,9 * * *", run)
+				rows[4] = row("later", "10 0 * * *", run)
 				rows[2].Options = []schedule.JobOption{schedule.WithSpread(time.Minute)}
 			}
 			return rows, nil
@@ -283,13 +333,15 @@ func checkRerunOfEditedRows(f *fixture, loaded bool) {
 	address := firstIncident(f, page)
 	if edited.Store(true); loaded {
 		f.until("00:08:00")
-		get(f, page, address+"&do=rerun").says("Rerun 3 ticks?", "1 tick is left out: the job's schedule")
+		get(f, page, address+"&do=rerun").says("Rerun 3 ticks?", "2 ticks are left out: the job's")
 	}
 	send(f, page, "POST", address, "do=rerun").is(303)
 	f.until("00:11:00")
 	get(f, page, address).says("3 succeeded", "schedule has changed")
-	if n := runs.count(func(t schedule.Tick) bool { return t.Job == "moved" }); n != 1 {
-		f.Errorf("the moved reminder was sent %d times, want once", n)
+	for _, job := range []string{"moved", "later"} {
+		if n := runs.count(func(t schedule.Tick) bool { return t.Job == job }); n != 1 {
+			f.Errorf("%s ran %d times, want once", job, n)
+		}
 	}
 }
 
