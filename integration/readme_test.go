@@ -1,0 +1,88 @@
+package integration
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/replicaproc"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// readmePeriod is how often the job of the README's first program is due.
+const readmePeriod = 20 * time.Second
+
+var readmeRun = regexp.MustCompile(`(?m)^(.*) sending the invoices$`)
+
+// The program runs as three processes on three nodes. Its leader is killed just before a tick, and a
+// node just before the next one.
+func TestTheReadmesElectorRunsEachTickOnce(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 3)
+	f.admittedClient(redlock.Config{TTL: redlock.DefaultTTL})
+	program, group := buildReadmeProgram(f), new(replicaproc.Group[struct{}])
+	t.Cleanup(func() { // replicaproc.ForTest would skip this test under -short
+		group.Kill()
+		for _, r := range group.Replicas() {
+			t.Logf("%s:\n%s", r.Name, r.Log())
+		}
+	})
+	for i := range 3 {
+		cmd := exec.Command(program)
+		cmd.Env = []string{"TZ=UTC"}
+		r, err := group.Start(fmt.Sprint("replica-", i), cmd)
+		f.must(err)
+		f.waitFor(time.Minute, "the start",
+			func() bool { return strings.Contains(r.Log(), " started\n") })
+	}
+	runners := func(tick time.Time) (all []*replicaproc.Replica) {
+		for _, r := range group.Replicas() {
+			for _, line := range readmeRun.FindAllStringSubmatch(r.Log(), -1) {
+				at, err := time.Parse("2006/01/02 15:04:05", line[1])
+				if f.must(err); at.Truncate(readmePeriod).Equal(tick) {
+					all = append(all, r)
+				}
+			}
+		}
+		return all
+	}
+	first := time.Now().Truncate(readmePeriod).Add(readmePeriod)
+	ticks := []time.Time{first, first.Add(readmePeriod), first.Add(2 * readmePeriod)}
+	f.waitFor(2*readmePeriod, "the first run", func() bool { return len(runners(first)) > 0 })
+	time.Sleep(time.Until(ticks[1].Add(-2 * time.Second)))
+	f.must(runners(first)[0].Kill())
+	time.Sleep(time.Until(ticks[2].Add(-2 * time.Second)))
+	f.must(f.Nodes[0].Kill())
+	time.Sleep(time.Until(ticks[2].Add(readmePeriod - time.Second))) // a second run could be late
+	for i, tick := range ticks {
+		if got := len(runners(tick)); got != 1 {
+			t.Errorf("tick %d, at %v, ran %d times", i, tick.UTC(), got)
+		}
+	}
+}
+
+// buildReadmeProgram compiles the program with the addresses of the nodes, and no other change.
+func buildReadmeProgram(f *fixture) (binary string) {
+	source, err := os.ReadFile("../docs/example/elector/main.go")
+	f.must(err)
+	var pairs []string
+	for i, addr := range f.Addrs() {
+		old := fmt.Sprint("127.0.0.1:", 7001+i)
+		if !strings.Contains(string(source), old) {
+			f.Fatalf("the program lacks the address %s", old)
+		}
+		pairs = append(pairs, old, addr)
+	}
+	file := filepath.Join(f.TempDir(), "elector.go")
+	f.must(os.WriteFile(file, []byte(strings.NewReplacer(pairs...).Replace(string(source))), 0o600))
+	binary = strings.TrimSuffix(file, ".go")
+	if out, err := exec.Command("go", "build", "-o", binary, file).CombinedOutput(); err != nil {
+		f.Fatalf("go build: %v\n%s", err, out)
+	}
+	return binary
+}
