@@ -52,7 +52,7 @@ func (c *Client) do(
 	l.caller = callerWatch{}
 	held := l.deriveContext(ctx)
 	l.mu.Unlock()
-	return fn(held, l)
+	return whileHolding(func() error { return fn(held, l) })
 }
 
 // unlockAfterWork releases the lock, and returns an error if the lock did not last until now. That
@@ -137,7 +137,7 @@ func doAll(
 		at, _ := slices.BinarySearch(sorted, name)
 		locks[i] = set.locks[at]
 	}
-	return fn(set, locks)
+	return whileHolding(func() error { return fn(set, locks) })
 }
 
 // checkDoAll validates the arguments of DoAll.

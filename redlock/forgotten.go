@@ -8,8 +8,13 @@ import (
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 )
 
-// forgottenAfter is how long a lock may outlive the context that took it without a warning.
-const forgottenAfter = 5 * time.Minute
+const (
+	// forgottenAfter is how long a lock may outlive the context that took it without a warning.
+	forgottenAfter = 5 * time.Minute
+	// unwatchedLimit is how long a lock may be held without a warning if nothing watches for its
+	// loss. It covers contexts that do not end, such as context.Background.
+	unwatchedLimit = time.Hour
+)
 
 // A callerWatch notices that a lock has outlived the context of the call that took it. It keeps
 // only the Done channel, because some web frameworks reuse a context after its request. The zero
@@ -17,6 +22,8 @@ const forgottenAfter = 5 * time.Minute
 type callerWatch struct {
 	done        <-chan struct{}
 	hasDeadline bool
+	mustUnlock  bool // the program has to call Unlock
+	warned      bool
 	ended       bool
 	endedAt     time.Duration // monotonic
 }
@@ -27,7 +34,14 @@ func watchCaller(ctx context.Context, name string) callerWatch {
 		return callerWatch{}
 	}
 	_, hasDeadline := ctx.Deadline()
-	return callerWatch{done: ctx.Done(), hasDeadline: hasDeadline}
+	return callerWatch{done: ctx.Done(), hasDeadline: hasDeadline, mustUnlock: true}
+}
+
+// needsUnlock reports whether the program releases the lock, as opposed to Do or the scheduler.
+func (l *Lock) needsUnlock() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.caller.mustUnlock
 }
 
 // outlivedBy returns the time since it first saw that the context had ended.
@@ -46,17 +60,25 @@ func (w *callerWatch) outlivedBy(now time.Duration) time.Duration {
 // logIfForgotten warns once if the holder seems to have returned without Unlock. Called at each
 // renewal, with l.mu held.
 func (l *Lock) logIfForgotten() {
-	c, now := l.client, l.client.clock.Now()
-	// Long work often limits its wait with a timeout, and then watches the lock instead.
-	watched := l.caller.hasDeadline && (l.context != nil || l.lost != nil)
-	_, limited := l.maxHoldEnd()
-	if watched || limited || l.caller.outlivedBy(now.Mono) < forgottenAfter {
+	if _, limited := l.maxHoldEnd(); limited || !l.caller.mustUnlock || l.caller.warned {
 		return
 	}
-	l.caller = callerWatch{}
+	c, now := l.client, l.client.clock.Now()
+	var sign string
+	switch watched := l.context != nil || l.lost != nil; {
+	case watched && l.caller.hasDeadline: // long work that has limited only its wait
+		return
+	case l.caller.outlivedBy(now.Mono) >= forgottenAfter:
+		sign = "its caller's context ended long ago"
+	case !watched && now.Since(l.wonAt) >= unwatchedLimit:
+		sign = "its holder uses neither Lock.Context nor Lock.Lost"
+	default:
+		return
+	}
+	l.caller.warned = true
 	c.callbacks.Add(func() {
-		c.log.Warn("redlock: lock is still renewed long after its caller's context ended;"+
-			" look for a missing Unlock, or use Do or WithMaxHold",
-			"name", l.name, "token", l.fencing, "held", now.Since(l.wonAt).Round(time.Second))
+		c.log.Warn("redlock: lock is still renewed, but seems forgotten;"+
+			" look for a missing Unlock, or use Do or WithMaxHold", "name", l.name,
+			"token", l.fencing, "held", now.Since(l.wonAt).Round(time.Second), "why", sign)
 	})
 }

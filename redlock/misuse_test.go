@@ -50,32 +50,103 @@ func TestANestedCallFailsAtOnce(t *testing.T) {
 					f.wantErr(outer(f.Context(), u, func(ctx context.Context) error {
 						return u.Do(ctx, "between", withoutLock[*redlock.Lock](nested))
 					}), redlock.ErrInvalid)
+					f.wantErr(outer(f.Context(), u, func(ctx context.Context) error {
+						ctx, cancel := context.WithTimeout(ctx, time.Hour)
+						defer cancel()
+						ctx, fail := context.WithCancelCause(ctx) // as errgroup does
+						defer fail(nil)
+						return nested(context.WithValue(ctx, u, "a value"))
+					}), redlock.ErrInvalid)
 				})
 			})
 		}
 	}
 }
 
-func TestACallThatMayBeNestedWaitsAndWarnsOnce(t *testing.T) {
+// A detachedContext is a program's own version of context.WithoutCancel.
+type detachedContext struct {
+	context.Context
+	done chan struct{}
+}
+
+func (c detachedContext) Done() <-chan struct{} { return c.done }
+func (detachedContext) Err() error              { return nil }
+
+func TestADetachedCallWaitsAndWarnsOnce(t *testing.T) {
 	t.Parallel()
-	for hold, derive := range map[time.Duration]func(context.Context) context.Context{
-		30 * time.Second: context.WithoutCancel,
-		8 * time.Minute:  func(context.Context) context.Context { return context.Background() },
+	for _, detach := range []func(context.Context) context.Context{
+		context.WithoutCancel,
+		func(c context.Context) context.Context { return detachedContext{c, make(chan struct{})} },
 	} {
 		inBubble(t, 1, func(f *fixture) {
 			var logs logBuffer
 			u, inner := f.user(redlock.Config{Logger: logs.logger()}), make(chan error)
 			f.wantErr(u.Do(f.Context(), "k", func(ctx context.Context, _ *redlock.Lock) error {
-				go func() { inner <- u.Do(derive(ctx), "k", workFor(0)) }()
-				time.Sleep(hold)
+				ctx, cancel := context.WithTimeout(detach(ctx), time.Hour)
+				f.Cleanup(cancel)
+				go func() { inner <- u.Do(ctx, "k", workFor(0)) }()
+				time.Sleep(30 * time.Second)
 				return nil
 			}))
 			f.wantErr(<-inner)
 			if strings.Count(logs.String(), `deadlock" name=k`) != 1 {
-				f.Errorf("logged %q in %v, want one warning", &logs, hold)
+				f.Errorf("logged %q, want one warning", &logs)
 			}
 		})
 	}
+}
+
+func TestANestedCallWithAnUnrelatedContextWarnsOnce(t *testing.T) {
+	t.Parallel()
+	for name, hold := range waysToHold {
+		for ahead := range 2 {
+			inBubble(t, 1, func(f *fixture) {
+				var logs logBuffer
+				u := f.user(redlock.Config{Logger: logs.logger(), TTL: time.Minute})
+				ctx := f.withTimeout(8 * time.Minute)
+				f.wantErr(hold(f.Context(), u, func(context.Context) error {
+					for range ahead {
+						go u.Lock(ctx, "k")
+					}
+					time.Sleep(time.Second)
+					return u.Do(ctx, "k", workFor(0))
+				}), redlock.ErrHeld, context.DeadlineExceeded)
+				if strings.Count(logs.String(), `deadlock" name=k`) != 1 {
+					f.Errorf("%s, %d calls ahead: logged %q, want one warning", name, ahead, &logs)
+				}
+			})
+		}
+	}
+}
+
+func TestDeadlocksThatBeginTogetherAreAllNamed(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		var logs logBuffer
+		u := f.user(redlock.Config{Logger: logs.logger()})
+		for _, name := range []string{"a", "b"} {
+			go u.Lock(context.WithoutCancel(f.mustLock(u, name).Context()), name)
+		}
+		time.Sleep(3 * time.Minute)
+		if got := logs.String(); !contains(got, "name=a") || !contains(got, "name=b") {
+			f.Errorf("logged %q, want a warning for each lock", got)
+		}
+	})
+}
+
+func TestAnUnwatchedLockIsReportedAfterAnHour(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		var logs logBuffer
+		u := f.user(redlock.Config{Logger: logs.logger(), TTL: time.Minute})
+		forgotten, _ := u.Lock(context.Background(), "forgotten")
+		leader, _ := u.Lock(context.Background(), "leader")
+		f.wantErr(u.Do(leader.Context(), "work", workFor(62*time.Minute)))
+		f.wantHeld(forgotten)
+		if got := logs.String(); strings.Count(got, "\n") != 1 || !contains(got, "name=forgotten") {
+			f.Errorf("logged %q, want one warning, for the forgotten lock", got)
+		}
+	})
 }
 
 func TestAForgottenLockIsReportedOnceAndStaysHeld(t *testing.T) {
@@ -115,6 +186,9 @@ func TestHealthyLongHoldsAndWaitsLogNoWarning(t *testing.T) {
 				var all sync.WaitGroup
 				for range 7 {
 					all.Go(func() { f.wantErr(u.Do(f.Context(), "hot", workFor(time.Minute))) })
+				}
+				for range 2 {
+					all.Go(func() { f.wantErr(u.Do(f.Context(), "slow", workFor(long))) })
 				}
 				f.wantErr(hold(f.withTimeout(time.Second), u, func(context.Context) error {
 					all.Go(func() { f.wantErr(standby.Do(f.Context(), "k", workFor(0))) })

@@ -2,8 +2,8 @@ package redlock
 
 import (
 	"context"
+	"reflect"
 	"slices"
-	"time"
 )
 
 var errNested = invalid("the caller holds this lock, and locks are not reentrant;" +
@@ -19,8 +19,7 @@ type scope struct {
 type scopeKey struct{}
 
 // findScope reports whether ctx descends from the context of a lock that this client holds on name.
-// bound means that ctx is certain to end with that lock. Any context with its own Done channel may
-// have been detached by context.WithoutCancel.
+// bound means that ctx is certain to end with that lock.
 func (c *Client) findScope(ctx context.Context, name string) (found, bound bool) {
 	matches := func(l *Lock) bool { return l.client == c && l.name == name && l.Remaining() > 0 }
 	for bound = true; ; {
@@ -28,7 +27,7 @@ func (c *Client) findScope(ctx context.Context, name string) (found, bound bool)
 		if !ok {
 			return false, false
 		}
-		bound = bound && s.own.Done() == ctx.Done()
+		bound = bound && endsWith(ctx, s.own)
 		if slices.ContainsFunc(s.locks, matches) {
 			return true, bound
 		}
@@ -42,43 +41,27 @@ func (c *Client) endsWithLock(ctx context.Context, name string) bool {
 	return bound
 }
 
-// How long one lock of a client blocks a call of the same client before a warning is logged.
-const (
-	nestedWaitLimit = 10 * time.Second // the call's context descends from the lock's
-	selfWaitLimit   = 5 * time.Minute  // the call may well belong to another goroutine
-)
-
-// A selfWait tracks how long one holder with this client's identity has blocked a call.
-type selfWait struct {
-	holder  string // owner token
-	since   time.Time
-	checked bool // a limit has passed
+// endsWith reports whether ctx is certain to end with ancestor.
+func endsWith(ctx, ancestor context.Context) bool {
+	for ; ctx != nil && ctx.Done() != nil; ctx = parentOf(ctx) {
+		if ctx.Done() == ancestor.Done() {
+			return true
+		}
+	}
+	return false
 }
 
-// logSelfWait warns of a nested call that endsWithLock cannot prove, and that would otherwise hang
-// silently. It logs once for each holder, and at most once a minute.
-func (w *waiter) logSelfWait(ctx context.Context, last *RoundError) {
-	c, s := w.client, &w.selfWait
-	if !last.heldBySelf() {
-		return
+// parentOf returns the context that a context of the standard library embeds, or nil. Package
+// context offers no other way to see a WithoutCancel behind a WithCancel or WithTimeout.
+func parentOf(ctx context.Context) context.Context {
+	v := reflect.Indirect(reflect.ValueOf(ctx))
+	if v.Kind() != reflect.Struct || v.Type().PkgPath() != "context" {
+		return nil
 	}
-	if s.holder != w.lastOutcome.Holder {
-		*s = selfWait{holder: w.lastOutcome.Holder, since: time.Now()}
+	field := v.FieldByName("Context")
+	if !field.IsValid() || !field.CanInterface() {
+		return nil
 	}
-	waited := time.Since(s.since)
-	if s.checked || waited < nestedWaitLimit {
-		return
-	}
-	// A call that waits for several names does not depend on this one.
-	nested, _ := c.findScope(ctx, w.name)
-	if !nested && (waited < selfWaitLimit || w.onBlocked != nil) {
-		return
-	}
-	s.checked = true
-	ours := slices.ContainsFunc(c.renewer.all(), func(l *Lock) bool { return l.name == w.name })
-	if ours && onceAMinute(&c.loggedDeadlockAt, c.clock.Now().Mono) {
-		c.log.Warn("redlock: Lock is waiting for a lock held under this client's own identity;"+
-			" if the caller holds the lock, this is a deadlock",
-			"name", w.name, "holder", last.Holder)
-	}
+	parent, _ := field.Interface().(context.Context)
+	return parent
 }

@@ -14,8 +14,8 @@ import (
 // they began, although a new call can win while the lock passes to the next one; see
 // docs/guarantees.md. If the holder has crashed, Lock wakes when the holder's keys expire.
 //
-// Locks are not reentrant. If ctx is the context of this client's lock of that name, as in a nested
-// Do, the wait could never succeed, and the error matches ErrInvalid.
+// Locks are not reentrant. If ctx ends with this client's lock of that name, as in a nested Do, the
+// wait could never succeed, and the error matches ErrInvalid.
 //
 // On failure nothing is held. If ctx ends during the wait, the error matches the error of ctx, and
 // also ErrHeld or ErrNoQuorum, depending on the nodes' last answer. If ctx had ended before the
@@ -47,6 +47,7 @@ func (w *waiter) lock(ctx context.Context, o lockOptions) (*Lock, error) {
 	entry := c.queues.join(name)
 	defer c.queues.leave(name, entry)
 	if entry.turn != nil {
+		entry.suspect.Store(w.mayBeNested(ctx))
 		w.reportBlocked(c.queues.last(name))
 	}
 	if err := c.awaitTurn(ctx, name, name, entry); err != nil {
