@@ -48,6 +48,7 @@ func TestReadingManyJobsGivesWhatSingleReadsGive(t *testing.T) {
 		f.nodes[2].Faults().Partition(true)
 		for i, got := range f.readStatuses(70) {
 			want, errs, err := f.Jobs().ReadStatus(f.t.Context(), fmt.Sprint("job ", i))
+			want.ReadAt = got.History.ReadAt // each single read waits for the third node
 			if !reflect.DeepEqual(got.History, want) || len(got.Errs) != len(errs) || got.Err != err {
 				t.Errorf("job %d: got %+v, want %+v, %v, %v", i, got, want, errs, err)
 			}
