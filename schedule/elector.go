@@ -134,8 +134,8 @@ func (e *Elector) validate() error {
 	if e.guard <= 0 {
 		reject("WithGuard(%v): must be positive", e.guard)
 	}
-	if e.waits != nil && e.waits.limit <= 0 {
-		reject("WithTakeover(%v): must be positive; 30s suits the default lease", e.waits.limit)
+	if e.waits != nil && e.waits.limit < time.Millisecond {
+		reject("WithTakeover(%v): must be at least 1ms; 30s suits the default lease", e.waits.limit)
 	}
 	return errors.Join(errs...)
 }

@@ -145,8 +145,12 @@ func (e *Elector) logTakeover(lock *redlock.Lock) {
 		return
 	}
 	since := previous.Expires.Add(-e.ttl)
-	log.Warn("schedule: took over as leader after the lease expired; ticks that were due in the gap"+
-		" may not have run", "since", since.UTC(), "gap", time.Since(since).Round(time.Millisecond))
+	message := "schedule: took over as leader after the lease expired; ticks that were due in the" +
+		" gap may not have run"
+	if e.waits != nil {
+		message += ", unless they now start late"
+	}
+	log.Warn(message, "since", since.UTC(), "gap", time.Since(since).Round(time.Millisecond))
 }
 
 // setTerm changes the answer of IsLeader, and then queues the call for WithOnChange.

@@ -19,7 +19,7 @@ import (
 // started anything since the tick was due. In doubt the tick does not run, and a warning names its
 // time. Standbys also warn if the leader runs no jobs.
 //
-// limit must be positive. To cover a crash, it must exceed WithLeaseTTL. To cover a restart of
+// limit must be at least 1 ms. To cover a crash, it must exceed WithLeaseTTL. To cover a restart of
 // Redis, it must exceed the downtime plus Config.MaxTTL. 30 s suits the defaults.
 //
 // Use it on all replicas, for crontabs and times of day, with one gocron scheduler for each Elector.

@@ -21,6 +21,7 @@ type election struct {
 	config  redlock.Config
 	when    func() gocron.JobDefinition
 	jobOpts []gocron.JobOption
+	setup   time.Duration // between NewElector and gocron's start
 	log     logBuffer
 	runs    atomic.Int32
 }
@@ -65,10 +66,19 @@ func (e *election) join() (c contender) {
 	e.ok(err)
 	_, err = c.NewJob(e.when(), gocron.NewTask(func() { e.runs.Add(1) }), e.jobOpts...)
 	e.ok(err)
+	time.Sleep(e.setup)
 	c.Start()
 	e.Cleanup(func() { e.ok(errors.Join(c.Shutdown(), c.Close())) })
 	time.Sleep(time.Second)
 	return c
+}
+
+// addOnce adds a job with one tick, and waits a second.
+func (e *election) addOnce(c contender, at gocron.OneTimeJobStartAtOption) gocron.Job {
+	job, err := c.NewJob(gocron.OneTimeJob(at), gocron.NewTask(func() { e.runs.Add(1) }))
+	e.ok(err)
+	time.Sleep(time.Second)
+	return job
 }
 
 func (e *election) cut(c contender) {
@@ -154,6 +164,36 @@ func TestTakeoverRepeatsNoTickOfAFastClock(t *testing.T) {
 	}
 }
 
+func TestARemovedJobCostsOtherJobsNoTick(t *testing.T) {
+	t.Parallel()
+	removeAndResign := func(e *election) (former, leader contender) {
+		former, leader = e.join(), e.join()
+		e.ok(former.RemoveJob(e.addOnce(former, gocron.OneTimeJobStartImmediately()).ID()))
+		e.ok(former.Resign(e.Context()))
+		return former, leader
+	}
+	inElection(t, "on a leader that returns", func(e *election) {
+		former, leader := removeAndResign(e)
+		e.sleepUntil(70 * time.Second)
+		e.ok(leader.Close())
+		time.Sleep(5300 * time.Millisecond)
+		e.runs.Store(0)
+		for range 3 {
+			e.addOnce(former, gocron.OneTimeJobStartImmediately())
+		}
+		e.want(3, "")
+	})
+	inElection(t, "at a takeover an hour later", func(e *election) {
+		former, leader := removeAndResign(e)
+		e.sleepUntil(time.Hour + 10*time.Second)
+		e.runs.Store(0)
+		e.addOnce(former, gocron.OneTimeJobStartDateTime(time.Now().Add(2*time.Second)))
+		e.cut(leader)
+		time.Sleep(20 * time.Second)
+		e.want(1, "tick started late")
+	})
+}
+
 func TestAHealthyDurationJobCausesNoWarning(t *testing.T) {
 	t.Parallel()
 	for _, interval := range []time.Duration{7 * time.Second, 45 * time.Second, 2 * time.Minute} {
@@ -169,6 +209,16 @@ func TestAHealthyDurationJobCausesNoWarning(t *testing.T) {
 			e.want(5, "")
 		})
 	}
+	inElection(t, "the leader started later", func(e *election) {
+		e.when = func() gocron.JobDefinition { return gocron.DurationJob(5 * time.Minute) }
+		time.Sleep(600 * time.Millisecond)
+		older := e.join()
+		time.Sleep(time.Minute)
+		e.join()
+		e.ok(older.Resign(e.Context()))
+		e.sleepUntil(12 * time.Minute)
+		e.want(2, "")
+	})
 }
 
 func TestAnElectorsStart(t *testing.T) {
@@ -179,6 +229,13 @@ func TestAnElectorsStart(t *testing.T) {
 			e.jobOpts = []gocron.JobOption{gocron.WithStartAt(gocron.WithStartImmediately())}
 			e.join()
 			e.want(1, "is the leader")
+		})
+		inElection(t, name+" keeps the runs after a slow startup", func(e *election) {
+			e.opts, e.config.DisableRestartGuard = e.opts[:options], true
+			e.jobOpts = []gocron.JobOption{gocron.WithStartAt(gocron.WithStartImmediately())}
+			e.setup = 300 * time.Millisecond
+			e.addOnce(e.join(), gocron.OneTimeJobStartImmediately())
+			e.want(2, "is the leader")
 		})
 		inElection(t, name+" logs one line on new nodes", func(e *election) {
 			e.opts = e.opts[:options]

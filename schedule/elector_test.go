@@ -406,6 +406,7 @@ func TestNewElectorValidation(t *testing.T) {
 			"no validity":  {c, "n", []ElectorOption{WithLeaseTTL(time.Millisecond)}, "validity"},
 			"no option":    {c, "n", []ElectorOption{nil}, "ElectorOption is nil"},
 			"no limit":     {c, "n", []ElectorOption{WithTakeover(0)}, "WithTakeover"},
+			"no unit":      {c, "n", []ElectorOption{WithTakeover(30)}, "WithTakeover(30ns)"},
 			"no guard":     {c, "n", []ElectorOption{WithGuard(0)}, "WithGuard"},
 		} {
 			e, err := NewElector(c.client, c.name, c.opts...)

@@ -26,7 +26,7 @@ const (
 type Age struct {
 	Shared  time.Duration // the earliest due time, if it waited in the queue of all jobs
 	Own     time.Duration // the earliest due time, if it waited in its job's own queue
-	Delayed bool          // the call does not come when the job's timer usually fires
+	Delayed bool          // an earlier term's run, or a suspension, seems to have delayed the call
 }
 
 // Others says which ticks the other replicas can have run.

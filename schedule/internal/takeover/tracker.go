@@ -9,7 +9,8 @@ import (
 const (
 	// askDelay is how soon gocron usually asks, once a tick is due or a slot is free.
 	askDelay = 20 * time.Millisecond
-	// maxRun is the longest run that an established leader suspects of having delayed a call.
+	// maxRun is the longest run that an established leader suspects of having delayed a call, and
+	// the longest that a run is assumed to outlast its job's context.
 	maxRun = time.Hour
 )
 
@@ -23,9 +24,11 @@ type Tracker struct {
 	proven string // the last term that has read the marks
 	marks  marks
 
+	ran, ranEarlier bool // this replica has started a run; it did so before its latest term
+
 	shared queue // of gocron.WithLimitConcurrentJobs
 	jobs   map[any]*job
-	newJob job // the state of a job before its first call
+	orphan queue // what forgotten jobs may have left queued, until its refillBy
 
 	// The next three times are monotonic.
 	settledAt time.Duration // a call until then may be from before the term
@@ -53,8 +56,7 @@ type Call struct {
 func NewTracker(nodes int, guard, limit time.Duration, now clock.Reading) *Tracker {
 	empty := queue{refillBy: never}
 	return &Tracker{guard: guard, limit: limit, created: now, now: now, marks: marks{nodes: nodes},
-		shared: empty, jobs: make(map[any]*job),
-		newJob:    job{queue: empty, asked: now, dues: [2]time.Duration{now.Wall, now.Wall}},
+		shared: empty, orphan: empty, jobs: make(map[any]*job),
 		settledAt: never, drainedAt: never, chainBy: never,
 		audit: audit{open: make(map[*Call]struct{}), nextPass: never}}
 }
@@ -66,6 +68,9 @@ func (t *Tracker) Heartbeat() time.Duration { return max(t.guard/5, askDelay) }
 func (t *Tracker) Observe(now clock.Reading, term string, validity time.Duration) {
 	last, began := t.now, term != "" && term != t.term
 	t.now, t.term = now, term
+	if began {
+		t.ranEarlier = t.ran
+	}
 	if began && t.shared.calls > 0 {
 		t.unsettle()
 	}
@@ -86,6 +91,9 @@ func (t *Tracker) Release() { t.marks.heldUntil = min(t.marks.heldUntil, t.now.W
 
 // leads reports whether this replica may start runs.
 func (t *Tracker) leads() bool { return t.term != "" && t.term == t.proven && t.term != t.passed }
+
+// established reports whether a call that begins now belongs to the current term.
+func (t *Tracker) established() bool { return t.term != "" && t.now.Mono > t.settledAt }
 
 // refillBy returns the monotonic time by which gocron asks for a tick that can start now.
 func (t *Tracker) refillBy() time.Duration { return t.now.Mono + t.guard/2 }
@@ -114,11 +122,11 @@ func (t *Tracker) thaw(since clock.Reading) {
 func (t *Tracker) Begin(key any, name string, asked clock.Reading) (c *Call, isNew bool) {
 	j := t.jobs[key]
 	if isNew = j == nil; isNew {
-		j = new(t.newJob)
+		j = t.newJob()
 		t.jobs[key] = j
 	}
 	c = &Call{name: name, job: j, asked: asked, due: asked, earlier: j.dues, age: t.enqueue(j, asked)}
-	if t.now.Mono > t.settledAt {
+	if t.established() {
 		c.term = t.term
 	}
 	if t.now.Mono < t.chainBy {
@@ -131,6 +139,16 @@ func (t *Tracker) Begin(key any, name string, asked clock.Reading) (c *Call, isN
 	return c, isNew
 }
 
+// newJob returns the state of a job before its first call. It may be a forgotten job with a new
+// key. An established leader ignores that, or it would refuse the first tick of every new job.
+func (t *Tracker) newJob() *job {
+	j := &job{queue: t.orphan, asked: t.created, dues: [2]time.Duration{t.created.Wall, never}}
+	if t.established() {
+		j.refillBy = never
+	}
+	return j
+}
+
 // enqueue adds a call to both queues, and returns how old its tick can be.
 func (t *Tracker) enqueue(j *job, asked clock.Reading) Age {
 	for _, q := range []*queue{&t.shared, &j.queue} {
@@ -139,21 +157,23 @@ func (t *Tracker) enqueue(j *job, asked clock.Reading) Age {
 	}
 	// Timers stop while a machine is suspended, so the job's timer is late by that long.
 	interval := asked.Since(j.asked)
-	if suspended := interval - (asked.Mono - j.asked.Mono); suspended > askDelay {
+	suspended := interval - (asked.Mono - j.asked.Mono)
+	if suspended > askDelay {
 		j.earliest = min(j.earliest, t.shared.earliest-suspended)
 	}
 	// A crontab's timer fires on a whole second, and that of most DurationJobs after whole seconds.
 	byTimer := asked.Wall%time.Second < askDelay ||
 		!j.onSecond && (interval-interval.Round(time.Second)).Abs() < askDelay
-	return Age{Shared: t.shared.earliest, Own: j.earliest, Delayed: !byTimer && interval < maxRun}
+	delayed := !byTimer && interval < maxRun && (t.ranEarlier || suspended > askDelay)
+	return Age{Shared: t.shared.earliest, Own: j.earliest, Delayed: delayed}
 }
 
 // Forget drops a job whose key is no longer in use. gocron's Update gives a job a new key and keeps
 // its queue, so new jobs inherit a queue that may not be empty.
 func (t *Tracker) Forget(key any) {
 	if j := t.jobs[key]; j.occupied {
-		t.newJob.add(clock.Reading{Mono: t.now.Mono, Wall: j.earliest})
-		t.newJob.occupied = true
+		t.orphan.add(clock.Reading{Mono: t.now.Mono, Wall: j.earliest})
+		t.orphan.refillBy = t.now.Mono + maxRun
 	}
 	delete(t.jobs, key)
 }
@@ -177,6 +197,7 @@ func (t *Tracker) Remaining(c *Call) time.Duration { return t.limit - t.now.Sinc
 
 // Started ends a call whose answer is yes.
 func (t *Tracker) Started(c *Call) {
+	t.ran = true
 	t.shared.start(c.asked.Wall)
 	c.job.start(c.asked.Wall)
 	t.reportStart(c)
