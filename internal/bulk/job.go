@@ -41,7 +41,7 @@ type jobRerun struct {
 	report func(Result)
 
 	history ledger.JobHistory // the latest that a majority has returned
-	readAt  time.Time         // of history, by this process's clock
+	readAt  time.Time         // of the worker's last read for any job, or its start
 }
 
 // rerun runs one tick, and reports it and the ticks that were skipped because of it.

@@ -76,8 +76,9 @@ func Rerun(
 	var workers sync.WaitGroup
 	for range min(parallel, len(byJob)) {
 		workers.Go(func() {
+			j := jobRerun{readAt: time.Now()}
 			for job := range jobs {
-				j := jobRerun{client: c, access: access, name: job, report: reportOne}
+				j = jobRerun{client: c, access: access, name: job, report: reportOne, readAt: j.readAt}
 				for _, t := range byJob[job] {
 					j.rerun(ctx, t)
 				}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/bulk"
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -29,6 +30,15 @@ type batch struct {
 
 // isActive reports whether b may start further runs. b may be nil.
 func (b *batch) isActive() bool { return b != nil && b.ctx.Err() == nil }
+
+// hasAll reports whether all the ticks are part of b.
+func (b *batch) hasAll(ticks []bulk.Tick) bool {
+	own := make(map[tickKey]bool, len(b.ticks))
+	for _, t := range b.ticks {
+		own[keyOf(t)] = true
+	}
+	return !slices.ContainsFunc(ticks, func(t bulk.Tick) bool { return !own[keyOf(t)] })
+}
 
 // run reruns the ticks, and logs each that did not succeed.
 func (b *batch) run(client *redlock.Client, log *slog.Logger) {
@@ -63,16 +73,27 @@ type tickKey struct {
 	at  int64
 }
 
+func keyOf(t bulk.Tick) tickKey { return tickKey{t.Job, t.At.UnixMilli()} }
+
 func (a *account) record(r bulk.Result) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.results[tickKey{r.Job, r.At.UnixMilli()}], a.updated = r, time.Now()
+	a.results[keyOf(r.Tick)], a.updated = r, time.Now()
 }
 
-// read returns a copy of the results, and the age of the newest.
-func (a *account) read() (map[tickKey]bulk.Result, time.Duration) {
+// update takes over the successful reruns that the histories show, whoever requested them. It
+// returns a copy of the results, and the time since the last call of record.
+func (a *account) update(jobs []*job) (map[tickKey]bulk.Result, time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	for _, j := range jobs {
+		for _, status := range j.Ticks {
+			t := bulk.Tick{Job: j.Name, TickStatus: status}
+			if t.Rerun && t.Status == ledger.StatusDone && a.results[keyOf(t)].Outcome != "" {
+				a.results[keyOf(t)] = bulk.Result{Tick: t, Outcome: bulk.Done}
+			}
+		}
+	}
 	return maps.Clone(a.results), time.Since(a.updated)
 }
 
@@ -106,7 +127,7 @@ func (all *batches) start(on bridge.Scheduler, b *batch) error {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if len(all.latest) > 0 && all.latest[0].isActive() {
-		if old := all.latest[0]; old.Overlaps(s) && old.Covers(s.From) && old.Covers(s.To) {
+		if old := all.latest[0]; old.Overlaps(s) && old.hasAll(b.ticks) {
 			return nil
 		}
 		return errors.New("this replica is rerunning other ticks; wait for them, or stop them")

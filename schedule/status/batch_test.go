@@ -152,6 +152,10 @@ func TestAnIncidentKeepsItsSizeWhileTheHistoryMovesOn(t *testing.T) {
 	})
 }
 
+// allPruned is when each node has pruned the first ticks of a job that is due every two minutes. A
+// node prunes by the number of its fields, so one that has only the results is the last.
+const allPruned = "02:01:00"
+
 func TestARerunKeepsItsResultsAfterTheNodesHavePrunedThem(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		const tab = "*/2 * * * *"
@@ -167,9 +171,53 @@ func TestARerunKeepsItsResultsAfterTheNodesHavePrunedThem(t *testing.T) {
 		f.until("00:11:00")
 		other := f.replica("web-2").controls()
 		get(f, other, "/").says("2 reruns failed, due from 00:02 to 00:04.")
-		f.until("01:15:00")
+		f.until(allPruned)
 		get(f, other, address).lacks("succeeded")
-		get(f, page, address).says("Reruns: 2 failed, 4 succeeded.", errTimeout.Error())
+		get(f, page, address).says("Reruns: 2 failed, 4 succeeded.", errTimeout.Error(),
+			"The history no longer shows whether it was rerun later.")
+	})
+}
+
+func TestARepairedRerunDoesNotFailAgainWhenItIsPruned(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		const tab = "*/2 * * * *"
+		a, _ := f.longOutage(time.Minute, takes(0, nil), tab, "2 0 * * *", "2 0 * * *")
+		page := a.controls()
+		address := firstIncident(f, page)
+		must(f, schedule.Pause(f.Context(), a.client, "row-0", "")) // the page has not read this yet
+		send(f, page, "POST", address, "do=rerun").is(303)
+		f.until("00:05:10")
+		get(f, page, address).says("1 could not start")
+		send(f, page, "POST", "/?job=row-0", "do=resume").is(303)
+		send(f, page, "POST", "/?job=row-0", "do=rerun&at=2000-01-01T00:02:00Z").is(303)
+		for _, clock := range []string{"00:05:30", allPruned} {
+			f.until(clock)
+			get(f, page, address).says("Reruns: 3 succeeded.")
+		}
+	})
+}
+
+func TestAConfirmationOfFurtherTicksIsNotTakenForADoubleClick(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.sourceOutage().a
+		own := status.Page(a.Scheduler,
+			status.WithControls(func(_ *http.Request, _, job string) bool { return job == "row-1" }))
+		send(f, own, "POST", missedTicks, "do=rerun").is(303)
+		send(f, a.controls(), "POST", missedTicks, "do=rerun").is(409).says("rerunning other ticks")
+	})
+}
+
+func TestJobsWhoseTurnComesWithoutAQuorumWaitForIt(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		o := f.sourceOutage()
+		page := o.a.controls()
+		get(f, page, missedTicks)
+		f.freeze(2)
+		send(f, page, "POST", missedTicks, "do=rerun").is(303)
+		f.until("00:07:10")
+		f.freeze(0)
+		f.until("00:09:00")
+		o.wantRuns(f, 10, "23", 4)
 	})
 }
 
@@ -178,8 +226,9 @@ func TestTicksThatARerunLeftOutStayOnTheListOfJobs(t *testing.T) {
 		a, _ := f.longOutage(10*time.Minute, takes(0, nil), "*/10 * * * * *", "2 0 * * *", "2 0 * * *")
 		page := a.controls()
 		send(f, page, "POST", firstIncident(f, page), "do=rerun").is(303)
-		time.Sleep(time.Minute) // too few jobs remain for an incident
+		time.Sleep(time.Minute) // only one job has ticks left
 		get(f, page, "/").says("no longer recorded").lacks("on time")
+		get(f, f.replica("web-2").controls(), "/").says("1 job missed", "no longer recorded")
 	})
 }
 

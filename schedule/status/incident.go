@@ -130,15 +130,39 @@ func (v *snapshot) incidents() (all []incident) {
 		}
 	}
 	all = slices.DeleteFunc(all, func(in incident) bool {
-		return in.jobs() < minIncidentJobs || v.now.Sub(in.To) > incidentAge &&
-			!slices.ContainsFunc(in.ticks, func(t jobTick) bool {
-				return !t.job.removed && slices.ContainsFunc(t.job.failures(), in.Has)
-			})
+		isRecent := v.now.Sub(in.To) <= incidentAge
+		if in.jobs() < minIncidentJobs {
+			return !isRecent || !v.isRemainder(in)
+		}
+		return !isRecent && !slices.ContainsFunc(in.ticks, in.stillFails)
 	})
 	slices.SortStableFunc(all, func(a, b incident) int {
 		return cmp.Or(len(a.ErrorID)-len(b.ErrorID), b.To.Compare(a.To))
 	})
 	return all[:min(len(all), maxIncidents)]
+}
+
+// stillFails reports whether the job of a tick has not succeeded since the incident.
+func (in incident) stillFails(t jobTick) bool {
+	return !t.job.removed && slices.ContainsFunc(t.job.failures(), in.Has)
+}
+
+// isRemainder reports whether reruns have left these ticks of a larger incident, and their jobs no
+// longer show them as a problem. That is unknown for failed ticks: a rerun replaces their error.
+func (v *snapshot) isRemainder(in incident) bool {
+	if in.Status == ledger.StatusFailed ||
+		!slices.ContainsFunc(in.ticks, func(t jobTick) bool { return !in.stillFails(t) }) {
+		return false
+	}
+	near := bulk.Selection{From: in.From.Add(-incidentGap), To: in.To.Add(incidentGap)}
+	isRerun := func(t ledger.TickStatus) bool { return t.Rerun && near.Covers(t.At) }
+	whole := incident{ticks: slices.Clone(in.ticks)}
+	for _, j := range v.jobs {
+		if slices.ContainsFunc(j.Ticks, isRerun) {
+			whole.ticks = append(whole.ticks, jobTick{job: j})
+		}
+	}
+	return whole.jobs() >= minIncidentJobs
 }
 
 // jobs counts the jobs of the incident.

@@ -56,6 +56,7 @@ type entry struct {
 	jobTick
 	stage  stage
 	reason error // from this replica's batch
+	gone   bool  // only that batch still has the tick
 }
 
 // newEntry combines a tick with its result in a batch, which is zero if there is none.
@@ -83,9 +84,10 @@ func (v *snapshot) entries(s bulk.Selection, results map[tickKey]bulk.Result) (a
 		for _, t := range j.Ticks {
 			key := tickKey{j.Name, t.At.UnixMilli()}
 			r, inBatch := results[key]
-			isNews := t.Token > r.Token || t.Token == r.Token && !(r.Rerun && hasEnded(r.TickStatus))
-			if inBatch && isNews ||
-				!inBatch && (t.Rerun && s.Covers(t.At) || s.Has(t) && j.isIncidentTick(t, s.Status)) {
+			if t.Token < r.Token || t.Token == r.Token && r.Rerun && hasEnded(r.TickStatus) {
+				t = r.TickStatus // the batch has read the tick later
+			}
+			if inBatch || t.Rerun && s.Covers(t.At) || s.Has(t) && j.isIncidentTick(t, s.Status) {
 				all = append(all, newEntry(jobTick{job: j, TickStatus: t}, r))
 				delete(results, key)
 			}
@@ -95,7 +97,9 @@ func (v *snapshot) entries(s bulk.Selection, results map[tickKey]bulk.Result) (a
 	for _, r := range results {
 		j := &job{}
 		j.Name = r.Job
-		all = append(all, newEntry(jobTick{job: j, TickStatus: r.TickStatus}, r))
+		e := newEntry(jobTick{job: j, TickStatus: r.TickStatus}, r)
+		e.gone = true
+		all = append(all, e)
 		if s.Has(r.TickStatus) {
 			unlisted[r.Job] = append(unlisted[r.Job], r.At)
 		}
@@ -120,7 +124,7 @@ func (v incidentView) report() (x incidentReport) {
 	s := v.incident.Selection
 	var results map[tickKey]bulk.Result
 	if v.batch != nil {
-		results, _ = v.batch.read()
+		results, _ = v.batch.update(v.jobs)
 		s = s.Union(v.batch.Selection)
 	}
 	entries := v.entries(s, results)
@@ -185,7 +189,7 @@ func progress(subject string, entries []entry, b *batch) *message {
 func (v view) batchMessages() (all []*message) {
 	var recent []*batch
 	for _, b := range v.cache.batches.list() {
-		results, age := b.read()
+		results, age := b.update(v.jobs)
 		if age > incidentAge && !b.isActive() {
 			continue
 		}
@@ -239,6 +243,9 @@ func (v incidentView) incidentRow(e entry) incidentRow {
 		row.Why = capitalize(excerpt(e.reason.Error())) + "."
 	case v.obstacle(e.jobTick) != "" && (v.allowControl != nil || e.job.isPaused()):
 		row.Why = capitalize(v.obstacle(e.jobTick)) + "."
+	}
+	if e.gone && e.stage <= stageSkipped {
+		row.What += ". The history no longer shows whether it was rerun later"
 	}
 	row.Name, row.URL = safetext.Text(e.job.Name), v.jobURL(e.job.Name)
 	return row
