@@ -170,8 +170,9 @@ func (d *dispatcher) refuses(j *job, req script.Control, stored bool) bool {
 	err := j.once.CheckRequest(d.life.ctx, at, req.Kind == script.ControlRun)
 	switch {
 	case err == nil:
-	case stored:
-		d.logRequest(req, err)
+	case stored: // no warning, because another replica may have served the request
+		d.log.Info("schedule: request ruled out by the checkpoint on this replica",
+			"job", safetext.Text(j.name), "at", at, "reason", err)
 	default:
 		d.log.Warn("schedule: manual run refused", "job", safetext.Text(j.name), "error", err)
 		d.reportSkipped(j, at, true, takenError{ErrTickTaken, err.Error()})

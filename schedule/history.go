@@ -82,15 +82,16 @@ type TickRecord struct {
 	// FateOpen.
 	WaitsForRun bool
 
-	// Owed means that a tick with WithExactlyOnce has not committed, and will still run. Fate is that
-	// of its last attempt, or FateOpen. NextRetry is the time of its next attempt, if that is known.
+	// Owed means that a tick with WithExactlyOnce has not committed, and will still run if a replica
+	// has the job. Fate is that of its last attempt, or FateOpen. NextRetry is the time of its next
+	// attempt, if that is known.
 	Owed bool
 	// GivenUp is when Scheduler.Skip gave the tick up. Err is still that of its last attempt.
 	GivenUp time.Time
 
 	// These only refine String; see ledger.TickStatus.
-	passed, ifDue bool
-	cause         ledger.Cause
+	passed, ifDue, unattended bool
+	cause                     ledger.Cause
 }
 
 // String describes the tick in one sentence. Control characters are escaped.
@@ -98,7 +99,8 @@ func (r TickRecord) String() string {
 	f := ledger.TickStatus{Status: ledger.Status(r.Fate), Replica: r.Replica, Attempt: r.Tick.Attempt,
 		Began: r.Began, Took: r.Took, Err: r.Err, Nodes: r.Nodes, FailedCalls: r.FailedCalls,
 		NextRetry: r.NextRetry, Waiting: r.Waiting, DroppedBy: r.DroppedBy, WaitsForRun: r.WaitsForRun,
-		Owed: r.Owed, GivenUp: r.GivenUp, Passed: r.passed, IfDue: r.ifDue, Cause: r.cause}
+		Owed: r.Owed, GivenUp: r.GivenUp, Passed: r.passed, IfDue: r.ifDue, Cause: r.cause,
+		Unattended: r.unattended}
 	return fmt.Sprintf("%s at %s: %v", safetext.Text(r.Tick.Job),
 		r.Tick.At.UTC().Format("2006-01-02 15:04:05.999 UTC"), f)
 }
@@ -198,7 +200,8 @@ func tickRecordOf(job string, f ledger.TickStatus, local spec.Local) TickRecord 
 	return TickRecord{Tick: tick, Fate: Fate(f.Status), Replica: f.Replica, Began: f.Began,
 		Took: f.Took, Err: f.Err, Nodes: f.Nodes, FailedCalls: f.FailedCalls,
 		NextRetry: f.NextRetry, Waiting: f.Waiting, DroppedBy: f.DroppedBy, WaitsForRun: f.WaitsForRun,
-		Owed: f.Owed, GivenUp: f.GivenUp, passed: f.Passed, ifDue: f.IfDue, cause: f.Cause}
+		Owed: f.Owed, GivenUp: f.GivenUp, passed: f.Passed, ifDue: f.IfDue, cause: f.Cause,
+		unattended: f.Unattended}
 }
 
 // ReadJobs returns all jobs that the nodes store under the client's Prefix, sorted by name. These

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // This file says what a job with a checkpoint owes, for readers that cannot reach its database.
@@ -15,6 +17,13 @@ import (
 
 // ReportInterval is how often a replica repeats a report of owed ticks that has not changed.
 const ReportInterval = 2 * time.Minute
+
+// maxSilence is how long a replica with the job can leave owed ticks without a report.
+const maxSilence = 2*ReportInterval + MaxQuietDelay
+
+// UnattendedText explains Owed.Unattended.
+const UnattendedText = "The job seems to be removed, or its replicas are down." +
+	" Owed ticks run only if a replica has the job."
 
 // MaxQuietDelay is how long a tick may be owed without an error before its job needs attention.
 const MaxQuietDelay = time.Minute
@@ -55,6 +64,8 @@ type Owed struct {
 	AtLeast bool   // there may be more
 	Cause   string // of the oldest tick's last error, or empty
 	Err     string // that error, if it arose in a run
+
+	Unattended bool // the job's row is deleted or invalid, or the reports have stopped
 }
 
 // Count returns a text such as "3 ticks".
@@ -79,15 +90,20 @@ type account struct {
 	now     int64
 	settled int64 // ticks up to this time are not owed
 	pruned  int64 // up to this time, a tick may have been backfilled without a record left
+	stopped bool  // by a majority; see script.Job
 }
 
 // newAccount merges the nodes' reports. As for a run result, one node is enough.
 func newAccount(jobs []*script.Job, now int64) (a account) {
 	a.now = now
+	stopped := 0
 	last := &script.Job{} // nodes usually agree, so most texts need no parsing
 	for _, j := range jobs {
 		if j == nil {
 			continue
+		}
+		if j.Stopped {
+			stopped++
 		}
 		if a.pruned = max(a.pruned, prunedUpTo(j)); j.Owed == last.Owed && j.GivenUp == last.GivenUp {
 			continue
@@ -97,6 +113,7 @@ func newAccount(jobs []*script.Job, now int64) (a account) {
 		}
 		last, a.givenUp = j, append(a.givenUp, script.ParseGivenUp(j.GivenUp)...)
 	}
+	a.stopped = stopped >= vote.Majority(len(jobs))
 	return a
 }
 
@@ -125,6 +142,9 @@ func (a account) addTo(h *JobHistory, majority bool) {
 	}
 	if countsOwed {
 		a.summarize(h)
+		for i, t := range h.Ticks {
+			h.Ticks[i].Unattended = t.Owed && (a.stopped || h.Owed.Unattended)
+		}
 	}
 }
 
@@ -168,6 +188,13 @@ func (h *JobHistory) Last() (TickStatus, bool) {
 	return TickStatus{}, false
 }
 
+// MayBeExactlyOnce reports whether the job's last run had a checkpoint, although the job is not
+// marked. Either the option was just removed, or a replica of v0.5.0 has announced the job.
+func (h *JobHistory) MayBeExactlyOnce() bool {
+	last := slices.IndexFunc(h.Ticks, func(t TickStatus) bool { return t.Token != 0 })
+	return !h.ExactlyOnce && last >= 0 && h.Ticks[last].hasCheckpoint
+}
+
 // markGivenUp reports whether t was given up, and no backfill has brought it back.
 func (a account) markGivenUp(t *TickStatus) bool {
 	at := t.At.UnixMilli()
@@ -192,7 +219,7 @@ func (a account) markOwed(t *TickStatus) {
 	switch {
 	case at <= a.settled:
 		t.Passed = unfinished && t.Status != StatusRunning
-		t.Committed = t.Passed && at == r.Done
+		t.Committed = t.Passed && (at == r.Done || strings.HasPrefix(t.Err, NotRepeated))
 	case !t.hasCheckpoint && t.Began.UnixMilli() >= r.AsOf: // it ran without the option, in a deploy
 	case r.Names(at), unfinished:
 		t.Owed = true
@@ -224,13 +251,15 @@ func (a account) summarize(h *JobHistory) {
 	outdated := a.now-max(r.Before, r.Written) > ReportInterval.Milliseconds() // no replica is up
 	o.AtLeast = at < r.Before &&
 		(outdated || r.AsOf == 0 || r.Count >= script.MaxCounted || r.MayOmit(at))
+	silent := a.now-max(r.Written, oldest.Began.UnixMilli()) > maxSilence.Milliseconds()
+	o.Unattended = a.stopped || silent && oldest.Status != StatusRunning
 	if at == r.First() && owedClauses[r.Cause] != "" {
 		o.Cause = r.Cause
 	}
 	if oldest.Status != StatusFailed || o.Cause != "" && o.Cause != OwedByRun {
 		return
 	}
-	if o.Cause, o.Err = OwedByRun, oldest.Err; !h.Pause.Pause().InForce() {
+	if o.Cause, o.Err = OwedByRun, oldest.Err; !h.Pause.Pause().InForce() && !o.Unattended {
 		oldest.NextRetry = oldest.Began.Add(oldest.Took + Backoff(oldest.Attempt))
 	}
 }

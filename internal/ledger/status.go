@@ -78,6 +78,8 @@ type TickStatus struct {
 	GivenUp   time.Time // when it got StatusGivenUp
 	IfDue     bool      // the time was requested, and is owed or given up only if it is a tick
 
+	Unattended bool // Owed, but perhaps no replica has the job
+
 	hasCheckpoint  bool // the run moves a checkpoint
 	earlierVersion bool // the tick was claimed by a version that ignores pauses
 }
@@ -124,11 +126,13 @@ func (f TickStatus) String() string {
 }
 
 func (f TickStatus) describeOwed() string {
-	if f.NextRetry.IsZero() {
-		return "owed, and will still run" + f.lastAttempt()
+	text := "owed, and will still run"
+	if f.Unattended {
+		text = "owed, but runs only if a replica has the job"
+	} else if !f.NextRetry.IsZero() {
+		text += "; next attempt at " + f.NextRetry.UTC().Format(secondLayout)
 	}
-	return "owed, and will still run; next attempt at " + f.NextRetry.UTC().Format(secondLayout) +
-		f.lastAttempt()
+	return text + f.lastAttempt()
 }
 
 // lastAttempt returns a clause about the last run of a tick with a checkpoint, or "".

@@ -127,6 +127,7 @@ type Job struct {
 	WaitingForRun []int64 // the ticks of that list that wait for the previous run instead
 
 	Owed, GivenUp string // for ParseOwedReport and ParseGivenUp
+	Stopped       bool   // the job's row is deleted or invalid
 
 	LockToken uint64        // the run lock's newest fencing token; 0 if not stored
 	LockTTL   time.Duration // until the run lock expires; 0 if it is free or never expires
@@ -182,6 +183,10 @@ func parseJob(now time.Duration, texts []string) (job Job, err error) {
 		if texts[i] == "waiting" {
 			job.Waiting = parseWaiting(texts[i+1], "")
 			job.WaitingForRun = parseWaiting(texts[i+1], WaitsForRun)
+			continue
+		}
+		if texts[i] == "stopped" {
+			job.Stopped = true
 			continue
 		}
 		if texts[i] == "owed" {

@@ -19,6 +19,7 @@
 --   - if a conflict of schedules is in force: 'conflict', that field (see conflict.lua) and '';
 --   - if the hash has the field zones: 'zones', that field (see plan.lua) and '';
 --   - if the hash has the field owed or givenup: 'owed' and both fields (see owed.lua);
+--   - if the job's row is deleted or invalid: 'stopped', '' and '' (see former.lua);
 --   - if ticks wait for a catch-up run: 'waiting', that field (see waiting.lua) and '';
 --   - if the job has former schedules, or the node has restarted with data: 'past', the field former
 --     (see former.lua), and how far back the node's data of the job goes, us;
@@ -84,7 +85,7 @@ local function readJob(runLock, hash, counter, name)
     texts[#texts + 1] = text or ''
   end
   local job = call('HMGET', hash, 'plan', 'low', 'started', 'conflict', 'zones', 'waiting',
-    'gone', 'former', 'hold', 'pruned', 'owed', 'givenup')
+    'gone', 'former', 'hold', 'pruned', 'owed', 'givenup', 'first')
   local gone = since and (job[7] or goneUpTo(readMark(hash), job[1]))
   add(since and gone * 1000 > tonumber(since) and gone .. '000' or since)
   local holder = call('GET', runLock)
@@ -123,6 +124,11 @@ local function readJob(runLock, hash, counter, name)
     add('owed')
     add(job[11])
     add(job[12])
+  end
+  if job[13] == 'stopped' then
+    add('stopped')
+    add('')
+    add('')
   end
   if job[6] then
     add('waiting')

@@ -67,6 +67,8 @@ func (v view) explainStatus(j *job, t ledger.TickStatus) string {
 		return excerpt(t.Err)
 	case (isRetrying(t) || isGivenUp(t) && t.Err != "") && !v.hideErrors:
 		return "Last error: " + excerpt(t.Err)
+	case t.Owed && j.isUnattended():
+		return "The tick runs only if a replica has the job."
 	case t.Owed && t.Status != ledger.StatusFailed && !isRunning(t):
 		return "The tick will still run."
 	case t.Waiting, t.Passed:

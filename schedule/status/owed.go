@@ -51,12 +51,18 @@ func (j *job) isInArrears(now time.Time) bool {
 		(j.OwedTicks > 1 || !isRunning(t) && !isQueued(t))
 }
 
+// isUnattended reports whether a job owes ticks, and no replica seems to have it.
+func (j *job) isUnattended() bool { return !j.local && j.history.Owed.Unattended }
+
 // arrears describes the owed ticks that need attention, or returns nil.
 func (v view) arrears(j *job) *message {
 	if !j.isInArrears(v.now) || j.isPaused() {
 		return nil
 	}
 	why := "The oldest is tried until it commits, and later ticks wait for it. "
+	if j.isUnattended() {
+		why = ledger.UnattendedText + " "
+	}
 	if t, _ := j.tickAt(j.Owed); t.Status == ledger.StatusFailed {
 		why += fmt.Sprintf("Attempt %d failed %s on %s. ", t.Attempt,
 			v.at(endOf(t).Truncate(time.Second)), runner(t))

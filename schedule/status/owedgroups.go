@@ -75,10 +75,14 @@ func (v view) addOwedGroups(x *index) map[*job]int {
 				total.Oldest = j.Owed
 			}
 		}
+		outlook := "These ticks will still run. "
+		if slices.ContainsFunc(g, (*job).isUnattended) {
+			outlook = "These ticks run only if a replica has their job. "
+		}
 		x.Incidents = append(x.Incidents, &message{State: "owed",
 			What: fmt.Sprintf("%d exactly-once jobs owe %s, since %s%s", len(g), total.Count(),
 				v.formatTime(total.Oldest), total.Because()),
-			Why: "These ticks will still run. " + v.owedError(sample)})
+			Why: outlook + v.owedError(sample)})
 	}
 	return covered
 }

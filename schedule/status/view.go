@@ -248,7 +248,7 @@ func (v view) nextTick(j *job) nextTick {
 	case j.nextAttempt().After(v.now):
 		return nextTick{In: v.timer(j.nextAttempt()),
 			At: "attempt " + v.at(j.nextAttempt().Truncate(time.Second))}
-	case j.isInArrears(v.now) && v.inactive == "":
+	case j.isInArrears(v.now) && v.inactive == "" && !j.isUnattended():
 		return nextTick{None: "Owed ticks", At: "as soon as possible"}
 	case !j.local:
 		return nextTick{None: "Not known", At: "not a job of this replica"}

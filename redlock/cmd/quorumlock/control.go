@@ -131,7 +131,8 @@ func (a *action) nextStep(ctx context.Context, err error) string {
 	case errors.Is(err, schedule.ErrNotStarted):
 		return "the request has expired, so it is safe to try again\n" +
 			"check that a Scheduler with this job is running; Lockers and earlier versions of the" +
-			" library take no requests" + nextLine(a.missingVotes(ctx, a.client))
+			" library take no requests" + nextLine(a.checkpointHint(ctx)) +
+			nextLine(a.missingVotes(ctx, a.client))
 	case errors.Is(err, schedule.ErrNotRunning):
 		return "to stop future ticks: " + a.suggest("pause", a.job)
 	case errors.Is(err, schedule.ErrJobPaused):
@@ -172,6 +173,7 @@ func (a *action) pause(ctx context.Context) error {
 		a.out.text("The job runs exactly once, so the pause only delays its ticks: all of them run"+
 			" when you resume.\nTo give them up before that, %s.\n", whereToGiveUp)
 	}
+	a.showDoubt(h)
 	if bridge.Open(a.client).Engine.Jobs().LacksAppendOnlyFile(ctx) {
 		a.out.text("The pause is on no disk, and ends if the nodes restart while no replica is" +
 			" running. To prevent that, set appendonly yes on a node.\n")
@@ -183,14 +185,17 @@ func (a *action) resume(ctx context.Context) error {
 	if err := schedule.Resume(ctx, a.client, a.job); err != nil {
 		return err
 	}
-	sentence := "resumed"
-	if h := a.readDetails(ctx); h.ExactlyOnce {
+	sentence, h := "resumed", a.readDetails(ctx)
+	if h.ExactlyOnce {
 		sentence += "; the job runs exactly once, so all ticks that were due during the pause now run," +
 			" oldest first\nTo give up the rest, pause the job again, and " + whereToGiveUp + "."
+	} else if h.MayBeExactlyOnce() {
+		sentence += "; without WithExactlyOnce, ticks that were due during a pause are not caught up"
 	} else if h.Schedule != "" {
 		sentence += "; ticks that were due during a pause are not caught up"
 	}
 	a.report(actionLine{Outcome: outcomeRecorded}, sentence)
+	a.showDoubt(h)
 	return nil
 }
 

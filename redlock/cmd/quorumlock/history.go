@@ -202,7 +202,7 @@ func (t *tool) history(ctx context.Context) error {
 	}
 	t.out.text("%s: %s%s\n", printable(job), orDash(printable(describeSchedule(h))), since)
 	t.showPause(job, pause)
-	t.showOwed(job, h.Owed)
+	t.showOwed(job, h)
 	if n := len(h.Waiting); n > 0 {
 		t.out.text("Ticks that wait for a catch-up run: %d. To drop them: %s\n", n,
 			t.suggest("drop", job))

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,9 +35,11 @@ type billing struct {
 	crontab      string
 	options      []schedule.JobOption
 	store        *checkpointtest.Store
-	conn         *redlock.Client // of the replica
+	wrapped      schedule.CheckpointStore // replaces store for new replicas, unless nil
+	conn         *redlock.Client          // of the replica
 	job          gocron.Job
 	fails, hangs atomic.Bool
+	slow         atomic.Bool // a run takes 20 s
 }
 
 // withBilling runs a test at 00:00:30.
@@ -56,9 +59,10 @@ var exactlyOnce = []schedule.JobOption{schedule.WithExactlyOnce()}
 
 func (b *billing) until(n float64) { b.advance(time.Until(minute(n))) }
 
-func (b *billing) newScheduler(c *redlock.Client) *schedule.Scheduler {
-	s, err := schedule.New(c, schedule.WithCheckpoints(b.store),
-		schedule.WithLogger(slog.New(slog.DiscardHandler)))
+func (b *billing) newScheduler(c *redlock.Client, options ...schedule.Option) *schedule.Scheduler {
+	store := cmp.Or[schedule.CheckpointStore](b.wrapped, b.store)
+	s, err := schedule.New(c, append(options, schedule.WithCheckpoints(store),
+		schedule.WithLogger(slog.New(slog.DiscardHandler)))...)
 	b.must(err)
 	b.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -78,6 +82,9 @@ func (b *billing) startReplica() {
 }
 
 func (b *billing) bill(ctx context.Context, _ schedule.Tick) error {
+	if b.slow.Load() {
+		time.Sleep(20 * time.Second)
+	}
 	if b.hangs.Load() {
 		<-ctx.Done()
 	}

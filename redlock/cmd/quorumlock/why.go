@@ -22,7 +22,7 @@ func (t *tool) why(ctx context.Context) error {
 	err = s.read(ctx, c)
 	pause := pauseLineOf(s.history)
 	defer t.showPause(s.job, pause)
-	defer t.showOwed(s.job, s.history.Owed)
+	defer t.showOwed(s.job, s.history)
 	ticks := s.fitting()
 	for _, f := range ticks {
 		line := tickLineOf(s.job, f)

@@ -152,7 +152,11 @@ func (r *reporter) next(j *Job) (report script.OwedReport, needed bool) {
 		!j.config.Claimer.Rank.Watches() {
 		return report, false
 	}
-	return script.OwedReport{TickList: p.list(p.oldest(c), now.Add(-p.delay)), Cause: owed.Cause,
+	var through time.Time // a healthy tick is not listed, because no report follows its commit
+	if content.ticks > 0 {
+		through = now.Add(-p.delay)
+	}
+	return script.OwedReport{TickList: p.list(p.oldest(c), through), Cause: owed.Cause,
 		Done: c.Done.UnixMilli(), Written: now.UnixMilli(), AsOf: asOf}, true
 }
 
