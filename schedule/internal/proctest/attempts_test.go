@@ -5,7 +5,6 @@ package proctest
 import (
 	"fmt"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
@@ -26,10 +25,11 @@ func rounds(t *testing.T, test func(c *cluster, runner *replica)) {
 		t.Run(fmt.Sprint("round ", round), func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, redlock.DefaultTTL)
+			c.hasAttempts = func(event) bool { return true }
 			runner, flags := c.startRunner(binary)
 			c.await("all runs to begin", func() bool {
 				return len(byJob(c.eventsOf("began",
-					runner.name))) == jobs
+					runner.Name))) == jobs
 			})
 			c.start(binary, "standby-1", flags...)
 			c.start(binary, "standby-2", flags...)
@@ -48,7 +48,7 @@ func (c *cluster) startRunner(binary string) (r *replica, flags []string) {
 		if r = c.start(binary, fmt.Sprint("runner-", lead), flags...); time.Now().Before(at) {
 			return r, flags
 		}
-		r.kill()
+		c.interrupt(r, (*replica).Kill)
 	}
 	c.Fatal("no replica was ready in time")
 	return nil, nil
@@ -62,7 +62,7 @@ func (c *cluster) nextAttempts(runner *replica, signaledAt time.Time) map[string
 	})
 	next := byJob(c.eventsOf("began", "standby"))
 	var waits []time.Duration
-	for job, first := range byJob(c.eventsOf("began", runner.name)) {
+	for job, first := range byJob(c.eventsOf("began", runner.Name)) {
 		a, b := first.Tick, next[job].Tick
 		if !b.At.Equal(a.At) || b.Attempt <= a.Attempt || b.Token <= a.Token {
 			c.Errorf("got %+v after %+v, want the same tick with a larger Attempt and Token", b, a)
@@ -80,7 +80,7 @@ func (c *cluster) nextAttempts(runner *replica, signaledAt time.Time) map[string
 func TestTheNextAttemptFollowsAKill(t *testing.T) {
 	t.Parallel()
 	rounds(t, func(c *cluster, runner *replica) {
-		c.signal(runner, syscall.SIGKILL)
+		c.interrupt(runner, (*replica).Kill)
 		c.nextAttempts(runner, time.Now())
 	})
 }
@@ -88,12 +88,12 @@ func TestTheNextAttemptFollowsAKill(t *testing.T) {
 func TestAResumedAttemptDoesNotOverlapTheNext(t *testing.T) {
 	t.Parallel()
 	rounds(t, func(c *cluster, runner *replica) {
-		c.signal(runner, syscall.SIGSTOP)
+		c.interrupt(runner, (*replica).Freeze)
 		next := c.nextAttempts(runner, time.Now())
-		c.signal(runner, syscall.SIGCONT)
+		c.check(runner.Thaw())
 		c.await("the resumed runs to end",
-			func() bool { return len(c.eventsOf("ended", runner.name)) >= jobs })
-		for job, ended := range byJob(c.eventsOf("ended", runner.name)) {
+			func() bool { return len(c.eventsOf("ended", runner.Name)) >= jobs })
+		for job, ended := range byJob(c.eventsOf("ended", runner.Name)) {
 			if !ended.When.Before(next[job].When) {
 				c.Errorf("two attempts at once: %+v, and %+v", ended, next[job])
 			}

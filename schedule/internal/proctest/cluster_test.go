@@ -3,18 +3,15 @@
 package proctest
 
 import (
-	"encoding/json"
-	"io"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/internal/testing/replicaproc"
+	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -33,13 +30,17 @@ type cluster struct {
 	nodes  redisproc.Nodes
 	client *redlock.Client
 	ttl    time.Duration
+	group  *replicaproc.Group[event]
 
-	mu     sync.Mutex // guards events
-	events []event
+	interrupted map[string]bool  // the replicas that were killed or frozen
+	hasAttempts func(event) bool // the job has WithAttempts on that replica; nil: none has
 }
 
+// newCluster starts the nodes. The test fails at its end if a tick ran twice.
 func newCluster(t *testing.T, ttl time.Duration) *cluster {
-	c := &cluster{T: t, nodes: redisproc.ForTest(t, 3), ttl: ttl}
+	c := &cluster{T: t, nodes: redisproc.ForTest(t, 3), ttl: ttl,
+		group: replicaproc.ForTest[event](t), interrupted: map[string]bool{}}
+	t.Cleanup(func() { c.record().Once(t) })
 	cfg := redlock.Config{Addrs: c.nodes.Addrs(), TTL: ttl, NodeTimeout: ttl / 4}
 	var err error
 	if c.client, err = redlock.New(cfg); err != nil {
@@ -50,99 +51,63 @@ func newCluster(t *testing.T, ttl time.Duration) *cluster {
 	return c
 }
 
-// command runs a command in a directory.
-func command(t *testing.T, dir, name string, args ...string) {
-	t.Helper()
-	cmd := exec.Command(name, args...)
-	cmd.Dir = dir
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %v\n%s", cmd, err, out)
-	}
-}
-
 // build builds the replica with this version of the library.
 func build(t *testing.T) (binary string) {
 	redisproc.Require(t)
-	binary = filepath.Join(t.TempDir(), "replica")
-	command(t, ".", "go", "build", "-buildvcs=false", "-o", binary, "./testdata/replica")
-	return binary
+	return replicaproc.Build(t, "./testdata/replica")
 }
 
-// A replica is a process of the program in testdata.
-type replica struct {
-	name  string
-	cmd   *exec.Cmd
-	stdin io.Closer
-	gone  chan struct{}   // closed when the process has exited and its output is read
-	log   strings.Builder // its standard error; read it only after gone is closed
-}
+type replica = replicaproc.Replica
 
 // start starts a replica and waits until it is ready. It is killed at the end of the test.
 func (c *cluster) start(binary, name string, flags ...string) *replica {
 	c.Helper()
 	args := slices.Concat([]string{"-name", name, "-ttl", c.ttl.String()}, flags, c.nodes.Addrs())
-	r := &replica{name: name, cmd: exec.Command(binary, args...), gone: make(chan struct{})}
-	r.cmd.Stderr = &r.log
-	out, err := r.cmd.StdoutPipe()
-	if err == nil {
-		r.stdin, err = r.cmd.StdinPipe()
-	}
-	if err == nil {
-		err = r.cmd.Start()
-	}
-	if err != nil {
-		c.Fatal(err)
-	}
-	go func() {
-		defer close(r.gone)
-		c.read(out)
-		_ = r.cmd.Wait() // most replicas are killed
-	}()
-	c.Cleanup(func() {
-		if r.kill(); c.Failed() {
-			c.Logf("log of %s:\n%s", name, &r.log)
-		}
-	})
+	r, err := c.group.Start(name, exec.Command(binary, args...))
+	c.check(err)
 	c.await(name+" to be ready", func() bool { return len(c.eventsOf("ready", name)) > 0 })
 	return r
 }
 
-func (c *cluster) read(out io.Reader) {
-	var e event
-	for events := json.NewDecoder(out); events.Decode(&e) == nil; e = (event{}) {
-		c.mu.Lock()
-		c.events = append(c.events, e)
-		c.mu.Unlock()
-	}
+// interrupt kills or freezes a replica.
+func (c *cluster) interrupt(r *replica, how func(*replica) error) {
+	c.interrupted[r.Name] = true
+	c.check(how(r))
 }
 
-func (c *cluster) signal(r *replica, signal syscall.Signal) {
+func (c *cluster) shutDown(r *replica) { c.check(r.Stop(time.Minute)) }
+
+func (c *cluster) check(err error) {
 	c.Helper()
-	if err := r.cmd.Process.Signal(signal); err != nil {
+	if err != nil {
 		c.Fatal(err)
 	}
 }
 
-func (r *replica) kill() {
-	_ = r.cmd.Process.Kill() // the process may have exited already
-	<-r.gone
-}
-
-func (r *replica) shutDown() {
-	_ = r.stdin.Close()
-	<-r.gone
+// record returns the runs so far. A row's run counts for its period, so that a tick also runs twice
+// if two versions give it different offsets.
+func (c *cluster) record() *ticktest.Record {
+	record := new(ticktest.Record)
+	for _, e := range c.eventsOf("began", "") {
+		run := ticktest.Run{Job: e.Tick.Job, At: e.Tick.At, Token: e.Tick.Token, Began: e.When,
+			Replica: e.Replica, Manual: e.Tick.Manual, Interrupted: c.interrupted[e.Replica]}
+		if isRow(e) {
+			run.At = run.At.Truncate(rowPeriod)
+		}
+		if c.hasAttempts != nil && c.hasAttempts(e) {
+			run.Attempt = e.Tick.Attempt
+		}
+		record.Add(run)
+	}
+	return record
 }
 
 // eventsOf returns the events of one kind from the replicas whose names start with prefix, oldest
 // first.
 func (c *cluster) eventsOf(kind, prefix string) (events []event) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, e := range c.events {
-		if e.Kind == kind && strings.HasPrefix(e.Replica, prefix) {
-			events = append(events, e)
-		}
-	}
+	events = c.group.Events(func(e event) bool {
+		return e.Kind == kind && strings.HasPrefix(e.Replica, prefix)
+	})
 	slices.SortFunc(events, func(a, b event) int { return a.When.Compare(b.When) })
 	return events
 }
@@ -161,6 +126,7 @@ func (c *cluster) await(what string, done func() bool) {
 	c.Helper()
 	const timeout = 3 * time.Minute
 	for began := time.Now(); !done(); time.Sleep(20 * time.Millisecond) {
+		c.check(c.group.Err())
 		if time.Since(began) > timeout {
 			c.Fatalf("waited %v for %s; runs: %+v", timeout, what, c.eventsOf("began", ""))
 		}

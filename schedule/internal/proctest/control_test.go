@@ -38,7 +38,7 @@ func TestReleasedReplicaLeavesPauseAndRequestsAlone(t *testing.T) {
 		}))
 	}
 	c.awaitRuns(40) // about 15 s, in which the old replica scans the histories
-	old.shutDown()
+	c.shutDown(old)
 	for _, tick := range requested {
 		runs := slices.DeleteFunc(c.eventsOf("began", ""), func(e event) bool {
 			return e.Tick.Job != tick.Job || !e.Tick.At.Equal(tick.At)
@@ -46,7 +46,7 @@ func TestReleasedReplicaLeavesPauseAndRequestsAlone(t *testing.T) {
 		if len(runs) != 1 || !strings.HasPrefix(runs[0].Replica, "new") {
 			t.Errorf("got the runs %+v, want one of %+v on a new replica", runs, tick)
 		}
-		for line := range strings.Lines(old.log.String()) {
+		for line := range strings.Lines(old.Log()) {
 			if strings.Contains(line, tick.Job) && strings.Contains(line, tick.At.Format(claim.TimeLayout)) {
 				t.Errorf("the old replica reported %+v: %s", tick, line)
 			}

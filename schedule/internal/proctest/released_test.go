@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/release"
+	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
@@ -65,6 +66,9 @@ func TestReleasedReplicasBesideNewOnesRunNoTickTwice(t *testing.T) {
 // Replicas of both versions are killed during their runs.
 func upgradeAndRollBack(t *testing.T, old version, older, newer string) {
 	c := newCluster(t, 4*time.Second)
+	c.hasAttempts = func(e event) bool {
+		return e.Tick.Job >= "job-2" && (old.hasOptions || strings.HasPrefix(e.Replica, "new"))
+	}
 	startOld := func(name, takes string) *replica {
 		if old.hasOptions {
 			return c.start(older, name, "-jobs=4", "-mixed", "-takes", takes)
@@ -78,23 +82,22 @@ func upgradeAndRollBack(t *testing.T, old version, older, newer string) {
 	c.awaitAllJobs(first)
 	second := startNew("new-1", "0")
 	c.awaitRuns(20)
-	first.shutDown()
+	c.shutDown(first)
 	c.awaitAllJobs(second)
-	second.shutDown()
+	c.shutDown(second)
 	c.killInRuns(startOld("old-dies", "1h"))
 	c.killInRuns(startNew("new-dies-1", "1h"))
 	third := startNew("new-2", "0")
 	c.awaitTick("a tick that is caught up", func(t schedule.Tick) bool { return t.Missed })
 	c.awaitTick("another attempt", func(t schedule.Tick) bool { return t.Attempt > 1 })
-	third.shutDown()
+	c.shutDown(third)
 	// Repeat beside an old replica. It may drop old ticks, so no catch-up is expected.
 	c.killInRuns(startNew("new-dies-2", "1h"))
 	fourth, fifth := startNew("new-3", "0"), startOld("old-2", "0")
 	c.awaitRuns(60)
-	fourth.shutDown()
+	c.shutDown(fourth)
 	c.awaitAllJobs(fifth)
-	fifth.shutDown()
-	c.wantNoTickTwice(old)
+	c.shutDown(fifth)
 }
 
 // roll replaces four old replicas by new ones, one at a time, and then rolls them back. Replicas
@@ -105,7 +108,6 @@ func roll(t *testing.T, old version, older, newer string) {
 	flags := []string{"-jobs=4", "-crontab=*/2 * * * * *"}
 	if old.hasRows {
 		flags = append(flags, "-rows=5")
-		defer c.wantOneRunOfARowInEachPeriod(5 * time.Second)
 	}
 	var running []*replica
 	for i := range 12 {
@@ -116,55 +118,42 @@ func roll(t *testing.T, old version, older, newer string) {
 		running = append(running, c.start(binary, name, flags...))
 		if i >= 4 {
 			c.awaitRuns(4)
-			running[i-4].shutDown()
+			c.shutDown(running[i-4])
 		}
 		if i == 7 {
 			c.awaitRuns(12)
 		}
 	}
 	c.awaitRuns(8)
-	c.wantNoTickTwice(old)
 	runs := slices.DeleteFunc(c.eventsOf("began", ""), isRow)
-	first, last := runs[0].Tick.At, runs[len(runs)-1].Tick.At
-	runs = slices.DeleteFunc(runs, func(e event) bool {
-		return !e.Tick.At.After(first) || !e.Tick.At.Before(last)
-	})
-	if want := 4 * (int(last.Sub(first)/(2*time.Second)) - 1); len(runs) != want {
-		t.Errorf("got %d runs between %v and %v, want %d: %+v", len(runs), first, last, want, runs)
+	due := ticktest.Every(2*time.Second, runs[0].Tick.At, runs[len(runs)-1].Tick.At.Add(-1))
+	for job := range 4 {
+		if missed := c.record().Missed(fmt.Sprint("job-", job), due); len(missed) > 0 {
+			t.Errorf("job-%d did not run at %v", job, missed)
+		}
+	}
+	for _, side := range []string{"old", "new"} {
+		if old.hasRows && !slices.ContainsFunc(c.eventsOf("began", side), isRow) {
+			t.Errorf("no row ran on the %s replicas", side)
+		}
 	}
 }
+
+// rowPeriod is the interval and the spread of the rows in testdata/replica/rows.go.
+const rowPeriod = 5 * time.Second
 
 func isRow(e event) bool { return strings.HasPrefix(e.Tick.Job, "row-") }
 
-// wantOneRunOfARowInEachPeriod also fails if the versions give one tick different offsets.
-func (c *cluster) wantOneRunOfARowInEachPeriod(period time.Duration) {
-	ran, byVersion := make(map[string]event), make(map[string]int)
-	for _, e := range c.eventsOf("began", "") {
-		if !isRow(e) {
-			continue
-		}
-		id := fmt.Sprint(e.Tick.Job, e.Tick.At.Truncate(period))
-		if before, twice := ran[id]; twice {
-			c.Errorf("a row ran twice in one period: %+v, and %+v", before, e)
-		}
-		ran[id] = e
-		byVersion[e.Replica[:len("old")]]++
-	}
-	if c.Logf("runs of rows: %v", byVersion); len(byVersion) != 2 {
-		c.Error("want runs of rows on old and on new replicas")
-	}
-}
-
 func (c *cluster) awaitAllJobs(r *replica) {
-	c.await(r.name+" to run each job",
-		func() bool { return len(byJob(c.eventsOf("began", r.name))) == 4 })
+	c.await(r.Name+" to run each job",
+		func() bool { return len(byJob(c.eventsOf("began", r.Name))) == 4 })
 }
 
 // killInRuns kills the only replica once it is running every job, and waits so that some ticks are
 // missed.
 func (c *cluster) killInRuns(r *replica) {
 	c.awaitAllJobs(r)
-	r.kill()
+	c.interrupt(r, (*replica).Kill)
 	time.Sleep(c.ttl)
 }
 
@@ -179,26 +168,4 @@ func (c *cluster) awaitTick(what string, match func(schedule.Tick) bool) {
 	c.await(what, func() bool {
 		return slices.ContainsFunc(c.eventsOf("began", ""), func(e event) bool { return match(e.Tick) })
 	})
-}
-
-// wantNoTickTwice checks that a tick runs again only as a later attempt, after its replica was
-// killed. Both replicas must have WithAttempts for the job.
-func (c *cluster) wantNoTickTwice(old version) {
-	hasAttempts := func(e event) bool {
-		return e.Tick.Job >= "job-2" && (old.hasOptions || strings.HasPrefix(e.Replica, "new"))
-	}
-	last, again := make(map[string]event), 0
-	for _, e := range c.eventsOf("began", "") {
-		id := fmt.Sprint(e.Tick.Job, e.Tick.At.Unix())
-		if before, ran := last[id]; ran {
-			again++
-			if !strings.Contains(before.Replica, "dies") || !hasAttempts(before) || !hasAttempts(e) ||
-				e.Tick.Attempt <= before.Tick.Attempt {
-				c.Errorf("a tick ran twice: %+v, and %+v", before, e)
-			}
-		}
-		last[id] = e
-	}
-	c.Logf("%d runs on old replicas, %d on new ones, %d of these after a killed attempt",
-		len(c.eventsOf("began", "old")), len(c.eventsOf("began", "new")), again)
 }
