@@ -49,8 +49,8 @@ func TestChangeWithoutJoiningRaisesTheAlarm(t *testing.T) {
 			for i, r := range s.slots {
 				// The error names the replica that recorded the other list last, which may have stopped.
 				other := short([]version{s.current, next}[i].list)
-				s.await(r.name+" to log an error that names a replica with "+other, func() error {
-					if line := r.alarm(); !strings.Contains(line, "client="+other+"#") {
+				s.await(r.Name+" to log an error that names a replica with "+other, func() error {
+					if line := alarm(r); !strings.Contains(line, "client="+other+"#") {
 						return fmt.Errorf("got %q", line)
 					}
 					return nil
@@ -61,7 +61,7 @@ func TestChangeWithoutJoiningRaisesTheAlarm(t *testing.T) {
 					func() (int, string) { return s.command(v.list, "lists") })
 			}
 			if c.from == "A" { // with other lists, harm needs bad luck or a further fault
-				s.awaitFault("two holders of " + lockName)
+				s.awaitFault("two runs at once: " + lockName)
 				s.awaitFault("ran twice")
 			}
 			s.verdict()

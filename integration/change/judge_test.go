@@ -1,16 +1,18 @@
 package change
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 )
 
 // An event is one line that a replica writes.
 type event struct {
 	Kind    string
 	Replica string
+	When    time.Time
 	Name    string // of the job or the lock
 	Tick    int64  // scheduled time in Unix seconds; 0 for the lock, or if the tick is unknown
 	Token   uint64
@@ -69,23 +71,19 @@ type judge struct {
 
 // A verdict is what a judge has found.
 type verdict struct {
-	faults []string
+	faults ticktest.Faults
 	silent []string // ticks that are owed, but neither run nor skipped nor reported so far
 
-	runs, late, skipped, missed, lost, locks, expired int
-}
-
-func (v *verdict) fault(format string, args ...any) {
-	v.faults = append(v.faults, fmt.Sprintf(format, args...))
+	runs, late, skipped, reported, locks, expired int
 }
 
 func (v verdict) String() string {
-	return fmt.Sprintf("%d ticks run (%d caught up), %d skipped, %d reported missed, "+
-		"%d reported lost; %d locks granted; %d holds expired; %d faults, %d ticks unreported",
-		v.runs, v.late, v.skipped, v.missed, v.lost, v.locks, v.expired, len(v.faults), len(v.silent))
+	return fmt.Sprintf("%d ticks run (%d caught up), %d skipped, %d reported; "+
+		"%d locks granted; %d holds expired; %d faults, %d ticks unreported",
+		v.runs, v.late, v.skipped, v.reported, v.locks, v.expired, len(v.faults), len(v.silent))
 }
 
-// judge checks events, which must be in the order in which they were written.
+// judge checks events, which must be sorted by time.
 func (j judge) judge(events []event) (v verdict) {
 	byName := make(map[string][]event)
 	for _, e := range events {
@@ -102,25 +100,25 @@ func (j judge) judge(events []event) (v verdict) {
 	return v
 }
 
-// A hold is the time between the events begin and end, which are given by their positions.
+// A hold is the time between the events begin and end.
 type hold struct {
-	event
-	begin, end int
-	valid      bool
+	ticktest.Run
+	valid bool
 }
 
 // holdsOf returns the holds of one lock or job, in the order in which they began.
 func holdsOf(events []event) (holds []*hold) {
 	open := make(map[event]*hold)
-	for i, e := range events {
-		kind := e.Kind
-		e.Kind = ""
+	for _, e := range events {
+		kind, when := e.Kind, e.When
+		e.Kind, e.When = "", time.Time{}
 		switch h := open[e]; {
 		case kind == begin:
-			open[e] = &hold{event: e, begin: i}
+			open[e] = &hold{Run: ticktest.Run{Job: e.Name, At: time.Unix(e.Tick, 0), Token: e.Token,
+				Replica: e.Replica, Manual: e.Tick == 0, Missed: e.Late, Began: when}}
 			holds = append(holds, open[e])
 		case kind == end && h != nil:
-			h.end = i
+			h.Ended = when
 		case kind == valid && h != nil:
 			h.valid = true
 		}
@@ -128,99 +126,64 @@ func holdsOf(events []event) (holds []*hold) {
 	return holds
 }
 
-// checkHolds checks that holds do not overlap, and that their tokens grow. It ignores a hold whose
-// lock expired, because a process that stalls may write its events at any later time.
+// checkHolds checks that no tick ran twice, that holds do not overlap, and that their tokens grow.
+// The last two ignore a hold whose lock expired, because a process that stalls may write its events
+// at any later time.
 func (v *verdict) checkHolds(holds []*hold) {
-	var last *hold
+	var all, valid ticktest.Record
 	for _, h := range holds {
-		if !h.valid {
+		if all.Add(h.Run); h.valid {
+			valid.Add(h.Run)
+		} else {
 			v.expired++
-			continue
 		}
-		switch {
-		case last == nil:
-		case h.begin < last.end:
-			v.fault("two holders of %s: %s and %s", h.Name, last.Replica, h.Replica)
-		case h.Token <= last.Token:
-			v.fault("token of %s did not grow: %d on %s, then %d on %s",
-				h.Name, last.Token, last.Replica, h.Token, h.Replica)
+		if h.Token == 0 {
+			v.faults.Errorf("no fencing token: %v", h.Run)
 		}
-		last = h
 	}
+	all.Once(&v.faults)
+	valid.Apart(&v.faults)
+	valid.Ordered(&v.faults)
 }
 
-// checkTicks checks that each tick of a job is run once or reported once, and not both.
+// checkTicks checks that each tick of a job is run or reported once, and not both.
 func (j judge) checkTicks(v *verdict, job job, runs []*hold, events []event) {
-	ran, closed := make(map[int64]*hold), make(map[int64]bool)
+	ran, skips := make(map[int64]*hold), make(map[int64]bool)
 	for _, run := range runs {
-		if v.runs++; run.Late {
+		if v.runs++; run.Missed {
 			v.late++
 		}
-		if before := ran[run.Tick]; before != nil && run.Tick != 0 {
-			v.fault("%s ran twice: on %s and %s", label(job, run.Tick), before.Replica, run.Replica)
+		if ran[run.At.Unix()] = run; j.paused(job, run.At.Unix()) {
+			v.faults.Errorf("a tick ran during the pause: %v", run.Run)
 		}
-		if j.paused(job, run.Tick) {
-			v.fault("%s ran during the pause, on %s", label(job, run.Tick), run.Replica)
-		}
-		// A run that lost its lock may also be reported as lost.
-		ran[run.Tick], closed[run.Tick] = run, run.valid
 	}
-	var reports []event
-	skips := make(map[int64]bool)
+	var all, unexcused ticktest.Reports
+	last := j.owed.to
 	for _, e := range events {
 		switch e.Kind {
 		case skipped:
 			skips[e.Tick] = true
-		case missed:
-			reports, v.missed = append(reports, e), v.missed+1+e.Earlier
-		case lost:
-			reports, v.lost = append(reports, e), v.lost+1+e.Earlier
+		case missed, lost:
+			r := ticktest.Report{At: time.Unix(e.Tick, 0), Earlier: e.Earlier, Lost: e.Kind == lost,
+				Replica: e.Replica}
+			if all.Add(r); !j.excuses(e) {
+				unexcused.Add(r)
+			}
+			last, v.reported = max(last, e.Tick), v.reported+1+e.Earlier
 		}
 	}
 	v.skipped += len(skips)
-	j.checkReports(v, job, reports, ran, skips, closed)
-	for _, tick := range job.ticks(j.owed) {
-		if ran[tick] == nil && !skips[tick] && !closed[tick] && job.Name != pausedJob {
-			v.silent = append(v.silent, label(job, tick))
+	for _, tick := range slices.Backward(job.ticks(period{j.started, last})) {
+		at, run := time.Unix(tick, 0), ran[tick]
+		if (run == nil || !run.valid) && !j.paused(job, tick) { // a run that lost its lock may be lost
+			unexcused.Cover(at, run != nil)
+		}
+		if run == nil && !skips[tick] && j.owed.has(tick) && job.Name != pausedJob &&
+			!all.Cover(at, false) {
+			v.silent = append(v.silent, job.Name+" at "+at.UTC().Format(time.TimeOnly))
 		}
 	}
-}
-
-// checkReports checks the reports of a job, and adds the ticks that they cover to closed.
-func (j judge) checkReports(
-	v *verdict, job job, reports []event, ran map[int64]*hold, skips, closed map[int64]bool,
-) {
-	slices.SortStableFunc(reports, func(a, b event) int { return cmp.Compare(a.Tick, b.Tick) })
-	for _, r := range reports {
-		tick := label(job, r.Tick)
-		switch run := ran[r.Tick]; {
-		case j.excuses(r):
-		case run != nil && (run.valid || r.Kind == missed):
-			v.fault("%s ran on %s, but %s reported it as %s", tick, run.Replica, r.Replica, r.Kind)
-		case closed[r.Tick]:
-			v.fault("%s was reported twice, once by %s", tick, r.Replica)
-		case j.paused(job, r.Tick):
-			v.fault("%s was paused, but %s reported it as %s", tick, r.Replica, r.Kind)
-		}
-		closed[r.Tick] = true
-	}
-	// A report does not name its earlier ticks. Give it the newest ones that fit: first those that
-	// nothing else explains, and then those that may have been reported although they are explained.
-	for _, r := range reports {
-		left := r.Earlier
-		for _, explained := range []bool{false, true} {
-			for _, tick := range slices.Backward(job.ticks(period{j.started, r.Tick - 1})) {
-				if left > 0 && !closed[tick] && !j.paused(job, tick) &&
-					explained == (ran[tick] != nil || skips[tick]) {
-					closed[tick], left = true, left-1
-				}
-			}
-		}
-		if left > 0 && !j.excuses(r) {
-			v.fault("%s reported %d ticks too many as %s, before %s",
-				r.Replica, left, r.Kind, label(job, r.Tick))
-		}
-	}
+	unexcused.NoSurplus(&v.faults, job.Name)
 }
 
 // excuses reports whether a report may be wrong.
@@ -230,9 +193,4 @@ func (j judge) excuses(report event) bool {
 
 func (j judge) paused(job job, tick int64) bool {
 	return job.Name == pausedJob && tick != 0 && j.pause.has(tick)
-}
-
-// label names a tick in messages.
-func label(job job, tick int64) string {
-	return job.Name + " at " + time.Unix(tick, 0).UTC().Format(time.TimeOnly)
 }

@@ -132,7 +132,7 @@ func (s *scene) deploy(next version, first bool) {
 	// The command does not see released replicas.
 	if status, out := s.lists(next.list); status == 0 && old.binary == next.binary {
 		s.Errorf("quorumlock lists accepts %s while %s runs:\n%s",
-			short(next.list), s.slots[1].name, out)
+			short(next.list), s.slots[1].Name, out)
 	}
 	s.roll(1, next)
 	s.current = next
@@ -156,7 +156,7 @@ func (s *scene) startAnew() {
 	}
 	r := s.roll(0, s.current)
 	s.awaitEvent("a lock on the last list", func(e event) bool {
-		return e.Kind == valid && e.Replica == r.name && e.Name == lockName
+		return e.Kind == valid && e.Replica == r.Name && e.Name == lockName
 	})
 	s.judge.owed.to = time.Now().Unix() + 3
 	if s.falseLost {
@@ -207,9 +207,9 @@ func (s *scene) finish() {
 	for _, fault := range v.faults {
 		s.Error(fault)
 	}
-	for _, r := range s.started {
-		if line := r.alarm(); line != "" {
-			s.Errorf("false alarm from %s: %s", r.name, line)
+	for _, r := range s.group.Replicas() {
+		if line := alarm(r); line != "" {
+			s.Errorf("false alarm from %s: %s", r.Name, line)
 		}
 	}
 }
@@ -217,7 +217,6 @@ func (s *scene) finish() {
 // verdict stops the service, judges all events, and prints a summary.
 func (s *scene) verdict() verdict {
 	s.stop(0, 1)
-	s.drain()
 	v := s.judge.judge(s.events())
 	fmt.Printf("%s: %v\n", s.Name(), v)
 	return v

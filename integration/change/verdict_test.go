@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestJudgeFindsEachViolation(t *testing.T) {
@@ -32,11 +33,11 @@ func TestJudgeFindsEachViolation(t *testing.T) {
 		want   string // part of the only fault or unreported tick; empty if there is none
 	}{
 		"all is well":  {[][]event{all, lock1, lock2, held("a", pausedJob, 100, 1)}, ""},
-		"two holders":  {[][]event{all, lock1[:1], lock2, lock1[1:]}, "two holders of contended"},
+		"two holders":  {[][]event{all, lock1[:1], lock2, lock1[1:]}, "two runs at once: contended"},
 		"one expired":  {[][]event{all, lock1[:1], lock2, lock1[1:2]}, ""},
 		"token falls":  {[][]event{all, lock2, lock1}, "did not grow"},
 		"same token":   {[][]event{all, lock1, held("b", lockName, 0, 1)}, "did not grow"},
-		"runs overlap": {[][]event{first[:1], second, first[1:], third}, "two holders of job"},
+		"runs overlap": {[][]event{first[:1], second, first[1:], third}, "two runs at once: job"},
 		"tick twice":   {[][]event{all, held("b", "job", 104, 4)}, "ran twice"},
 		"tick twice, and one run expired": {
 			[][]event{all, held("b", "job", 104, 4)[:2]}, "ran twice"},
@@ -45,18 +46,23 @@ func TestJudgeFindsEachViolation(t *testing.T) {
 		"reported":        {[][]event{second, note(missed, "job", 104, 1)}, ""},
 		"too few earlier": {[][]event{note(missed, "job", 104, 1)}, "job at 00:01:40"},
 		"too many earlier": {
-			[][]event{second, note(missed, "job", 104, 2)}, "1 ticks too many"},
+			[][]event{second, note(missed, "job", 104, 2)}, "2 earlier"},
 		"reported twice": {
-			[][]event{first, second, note(missed, "job", 104, 0), note(lost, "job", 104, 0)}, "twice"},
-		"ran and missed":   {[][]event{all, note(missed, "job", 102, 0)}, "reported it as missed"},
-		"ran and lost":     {[][]event{all, note(lost, "job", 102, 0)}, "reported it as lost"},
+			[][]event{first, second, note(missed, "job", 104, 0), note(lost, "job", 104, 0)},
+			"already reported"},
+		"ran and missed":   {[][]event{all, note(missed, "job", 102, 0)}, "as missed"},
+		"ran and lost":     {[][]event{all, note(lost, "job", 102, 0)}, "as lost"},
 		"expired and lost": {[][]event{first, second[:2], third, note(lost, "job", 102, 0)}, ""},
 		"expired and missed": {
-			[][]event{first, second[:2], third, note(missed, "job", 102, 0)}, "ran on"},
+			[][]event{first, second[:2], third, note(missed, "job", 102, 0)}, "as missed"},
 		"ran in the pause":  {[][]event{all, held("a", pausedJob, 102, 1)}, "during the pause"},
-		"paused and missed": {[][]event{all, note(missed, pausedJob, 102, 0)}, "was paused"},
+		"paused and missed": {[][]event{all, note(missed, pausedJob, 102, 0)}, "paused: c reported"},
 	} {
-		v := j.judge(slices.Concat(tc.events...))
+		events := slices.Concat(tc.events...)
+		for i := range events {
+			events[i].When = time.Unix(int64(i), 0)
+		}
+		v := j.judge(events)
 		got := slices.Concat(v.faults, v.silent)
 		if tc.want == "" && len(got) > 0 ||
 			tc.want != "" && (len(got) != 1 || !strings.Contains(got[0], tc.want)) {

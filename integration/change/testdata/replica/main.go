@@ -37,6 +37,7 @@ var setJoining = func(_ *redlock.Config, joining []string) {
 // An event mirrors the type of the same name in the tests.
 type event struct {
 	Kind, Replica string
+	When          time.Time
 	Name          string `json:",omitempty"`
 	Tick          int64  `json:",omitempty"`
 	Token         uint64 `json:",omitempty"`
@@ -112,9 +113,8 @@ func report(e schedule.TickEvent) {
 	write(event{Kind: kind, Name: e.Tick.Job, Tick: e.Tick.At.Unix(), Earlier: e.Earlier})
 }
 
-// write writes one short line in one system call, so that lines of several processes do not mix.
 func write(e event) {
-	e.Replica = settings.Name
+	e.Replica, e.When = settings.Name, time.Now()
 	check(json.NewEncoder(os.Stdout).Encode(e))
 }
 
