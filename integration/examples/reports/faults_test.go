@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -40,9 +39,7 @@ var faults = map[string]fault{
 		return func() { s.check(s.database.Start(s.Context())) }
 	},
 	"all replicas killed and Redis emptied": func(s *scene, _ *replica) func() {
-		for _, r := range s.replicas {
-			s.check(r.cmd.Process.Kill())
-		}
+		s.group.Kill()
 		s.check(s.redis.Restart(true))
 		return func() {
 			for slot := range s.replicas {
@@ -107,6 +104,6 @@ func (s *scene) inject(f fault) {
 }
 
 func (s *scene) freeze(r *replica) (thaw func()) {
-	s.check(r.cmd.Process.Signal(syscall.SIGSTOP))
-	return func() { s.check(r.cmd.Process.Signal(syscall.SIGCONT)) }
+	s.check(r.Freeze())
+	return func() { s.check(r.Thaw()) }
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 )
 
 const (
@@ -128,18 +130,27 @@ const (
 	silent   = "neither ran nor were reported"
 )
 
+// committed returns a run for each message in the inbox.
+func (s *scene) committed() *ticktest.Record {
+	record := new(ticktest.Record)
+	rows, err := s.db.Query("SELECT job, tick FROM inbox")
+	s.check(err)
+	for rows.Next() {
+		var run ticktest.Run
+		s.check(rows.Scan(&run.Job, &run.At))
+		record.Add(run)
+	}
+	s.check(rows.Err())
+	return record
+}
+
 // outcomes groups jobs by the outcome of the tick that they owe. A tick ran if it is in the inbox.
 func (s *scene) outcomes(owed map[string]time.Time) map[string][]string {
 	key := func(job string, tick time.Time) string { return fmt.Sprint(job, " ", tick.Unix()) }
 	outcome := map[string]string{}
-	rows, err := s.db.Query("SELECT job, tick FROM inbox")
-	s.check(err)
-	for rows.Next() {
-		var l line
-		s.check(rows.Scan(&l.Job, &l.Tick))
-		outcome[key(l.Job, l.Tick)] = ran
+	for _, run := range s.committed().Runs("") {
+		outcome[key(run.Job, run.At)] = ran
 	}
-	s.check(rows.Err())
 	for _, l := range s.lines(notSent) {
 		if k := key(l.Job, l.Tick); outcome[k] == ran {
 			outcome[k] = both
@@ -157,18 +168,17 @@ func (s *scene) outcomes(owed map[string]time.Time) map[string][]string {
 
 // judge checks each run in the logs, and prints the counts.
 func (s *scene) judge(owed, changed map[string]time.Time) {
-	previous := map[string]line{}
+	var started ticktest.Record
 	for _, l := range s.lines(sending) {
 		if at, ok := changed[l.Job]; ok && l.Time.Sub(at) > staleFor && !l.Tick.Equal(owed[l.Job]) {
 			s.Errorf("changed at %v, but ran at its old time: %s", at, l.text)
 		}
 		// A reminder starts again after a rollback, so judgeCommits checks it.
-		key := fmt.Sprint(l.Job, l.Tick)
-		if first, ok := previous[key]; ok && strings.HasPrefix(l.Job, "report:") {
-			s.Errorf("ran twice:\n%s\n%s", first.text, l.text)
+		if strings.HasPrefix(l.Job, "report:") {
+			started.Add(ticktest.Run{Job: l.Job, At: l.Tick, Replica: l.from.Name, Began: l.Time})
 		}
-		previous[key] = l
 	}
+	started.Once(s)
 	outcomes := s.outcomes(owed)
 	for _, outcome := range []string{ran, reported, both, silent} {
 		count := func(prefix string) int {
@@ -193,12 +203,12 @@ func (s *scene) awaitUsage() {
 // committed once, in order.
 func (s *scene) judgeCommits() {
 	s.awaitUsage()
-	twice := s.count("(SELECT FROM inbox GROUP BY job, tick HAVING count(*) > 1) AS repeated")
+	s.committed().Once(s)
 	wrong := s.count(`(SELECT *, lag(until) OVER (ORDER BY id) AS previous FROM usage) AS periods
 		WHERE since <> previous OR until <> previous + '1 s'`)
-	fmt.Printf("reports: %d messages, %d twice; %d periods from %d runs, %d out of sequence\n",
-		s.count("inbox"), twice, s.count("usage"), len(s.lines(recording)), wrong)
-	if twice+wrong > 0 {
-		s.Errorf("got %d messages twice and %d periods out of sequence, want none", twice, wrong)
+	fmt.Printf("reports: %d messages; %d periods from %d runs, %d out of sequence\n",
+		s.count("inbox"), s.count("usage"), len(s.lines(recording)), wrong)
+	if wrong > 0 {
+		s.Errorf("got %d periods out of sequence, want none", wrong)
 	}
 }

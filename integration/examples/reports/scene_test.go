@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"database/sql"
 	"encoding/json"
 	"errors"
@@ -9,17 +8,17 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/quorumlock/quorumlock/integration/internal/postgres"
 	"github.com/quorumlock/quorumlock/internal/testing/loopback"
+	"github.com/quorumlock/quorumlock/internal/testing/missing"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/internal/testing/replicaproc"
 )
 
 // A scene is three replica processes of the service, with PostgreSQL and one Redis.
@@ -30,17 +29,11 @@ type scene struct {
 	database *postgres.Server
 	db       *sql.DB
 	replicas [3]*replica
-
-	mu  sync.Mutex // guards log
-	log []line
+	group    *replicaproc.Group[line]
 }
 
-type replica struct {
-	slot int
-	addr string
-	cmd  *exec.Cmd
-	gone chan struct{} // closed when the process has exited
-}
+// A replica has its HTTP address as its name.
+type replica = replicaproc.Replica
 
 // A line is one line of a replica's log.
 type line struct {
@@ -51,12 +44,12 @@ type line struct {
 }
 
 func newScene(t *testing.T) *scene {
-	s := &scene{T: t, binary: filepath.Join(t.TempDir(), "reports")}
+	s := &scene{T: t}
 	s.redis = redisproc.ForTest(t, 1, redisproc.WithConfig("appendonly yes"))[0]
 	var err error
 	s.database, err = postgres.New(t.Context())
-	if errors.Is(err, postgres.ErrNotInstalled) && os.Getenv("CI") != "true" {
-		t.Skip(err)
+	if errors.Is(err, postgres.ErrNotInstalled) {
+		missing.Skip(t, err)
 	}
 	s.check(err)
 	t.Cleanup(func() { s.check(s.database.Close()) })
@@ -67,9 +60,11 @@ func newScene(t *testing.T) *scene {
 	s.check(err)
 	_, err = s.db.Exec(string(schema))
 	s.check(err)
-	build := exec.Command("go", "build", "-buildvcs=false", "-o", s.binary)
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
+	s.binary, s.group = replicaproc.Build(t, "."), replicaproc.ForTest[line](t)
+	s.group.Decode = func(from *replica, text []byte) (line, error) {
+		l := line{from: from, text: string(text)}
+		err := json.Unmarshal(text, &l)
+		return l, err
 	}
 	t.Cleanup(s.saveLog)
 	for slot := range s.replicas {
@@ -78,54 +73,32 @@ func newScene(t *testing.T) *scene {
 	return s
 }
 
-// start starts a replica, and waits until it is healthy. If the test's process dies, the replica
-// ends at its next log line, with SIGPIPE.
+// start starts a replica, and waits until it is healthy.
 func (s *scene) start(slot int) {
 	port, err := loopback.Reserve()
 	s.check(err)
-	r := &replica{slot: slot, addr: port.Addr(), gone: make(chan struct{}),
-		cmd: exec.CommandContext(s.Context(), s.binary)}
-	r.cmd.Env = []string{"DATABASE_URL=" + s.database.URL(), "QUORUMLOCK_ADDRS=" + s.redis.Addr(),
-		"LISTEN=" + r.addr, "USAGE_CRONTAB=* * * * * *",
+	s.Cleanup(func() { _ = port.Close() })
+	cmd := exec.Command(s.binary)
+	cmd.Env = []string{"DATABASE_URL=" + s.database.URL(), "QUORUMLOCK_ADDRS=" + s.redis.Addr(),
+		"LISTEN=" + port.Addr(), "USAGE_CRONTAB=* * * * * *",
 		"GOMAXPROCS=1"} // idle threads cost processor time
-	log, err := r.cmd.StderrPipe()
+	s.replicas[slot], err = s.group.Start(port.Addr(), cmd)
 	s.check(err)
-	s.check(r.cmd.Start())
-	go s.read(r, log)
-	s.Cleanup(func() { <-r.gone; _ = port.Close() })
-	s.replicas[slot] = r
 	s.await("a healthy replica", func() bool {
 		status, _ := s.request(slot, "GET", "/healthz", "")
 		return status == http.StatusOK
 	})
 }
 
-func (s *scene) read(r *replica, log io.Reader) {
-	defer close(r.gone)
-	for lines := bufio.NewScanner(log); lines.Scan(); {
-		l := line{from: r, text: lines.Text()}
-		if err := json.Unmarshal(lines.Bytes(), &l); err != nil {
-			s.Errorf("%s logged %q: %v", r.addr, l.text, err)
-		}
-		s.mu.Lock()
-		s.log = append(s.log, l)
-		s.mu.Unlock()
-	}
-	_ = r.cmd.Wait() // deploy checks the exit status
-}
-
-// lines returns the lines so far that have a message, or all lines for "".
+// lines returns the lines so far that have a message.
 func (s *scene) lines(msg string) []line {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(s.log),
-		func(l line) bool { return msg != "" && l.Msg != msg })
+	return s.group.Events(func(l line) bool { return l.Msg == msg })
 }
 
 func (s *scene) saveLog() {
 	var log []byte
-	for _, l := range s.lines("") {
-		log = append(log, l.from.addr+" "+l.text+"\n"...)
+	for _, l := range s.group.Events(nil) {
+		log = append(log, l.from.Name+" "+l.text+"\n"...)
 	}
 	s.check(os.MkdirAll("../../../out", 0o777))
 	file := "out/reports-" + s.Name() + ".log"
@@ -135,8 +108,8 @@ func (s *scene) saveLog() {
 
 // kill replaces a replica after SIGKILL.
 func (s *scene) kill(r *replica) {
-	s.check(r.cmd.Process.Kill())
-	s.start(r.slot)
+	s.check(r.Kill())
+	s.start(slices.Index(s.replicas[:], r))
 }
 
 // killDuringRun blocks the inbox until a replica has started a run, and kills that replica.
@@ -157,10 +130,8 @@ func (s *scene) killDuringRun() {
 func (s *scene) deploy() {
 	for slot, old := range s.replicas {
 		s.start(slot)
-		s.check(old.cmd.Process.Signal(syscall.SIGTERM))
-		if <-old.gone; !old.cmd.ProcessState.Success() {
-			s.Errorf("%s after SIGTERM: got %v, want success", old.addr, old.cmd.ProcessState)
-		}
+		s.check(old.Signal(syscall.SIGTERM))
+		s.check(old.Stop(time.Minute))
 	}
 }
 
@@ -173,7 +144,7 @@ func (s *scene) count(from string, args ...any) (n int) {
 
 // request returns the status and body of a replica's response, or 0 and an error's text.
 func (s *scene) request(slot int, method, path, form string) (int, string) {
-	req, err := http.NewRequest(method, "http://"+s.replicas[slot].addr+path, strings.NewReader(form))
+	req, err := http.NewRequest(method, "http://"+s.replicas[slot].Name+path, strings.NewReader(form))
 	s.check(err)
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	response, err := (&http.Client{Timeout: time.Minute}).Do(req)
