@@ -80,7 +80,8 @@ func (h *rowHost) Digest(r Job) uint64 {
 }
 
 func (h *rowHost) Since(r Job) time.Time {
-	if j := h.jobs.findRow(r.Name); j != nil {
+	// A Since before WithStartAt, as in a rename, holds back no tick.
+	if j := h.jobs.findRow(r.Name); j != nil && !r.Since.Before(j.spec.Bounds.StartAt) {
 		return sinceOf(r, j.spec)
 	}
 	return time.Time{}

@@ -80,7 +80,7 @@ func (j *Job) commit(ctx context.Context, from Checkpoint, r Run) (called bool, 
 	if err := p.refusal(from, r); err != nil {
 		return false, err
 	}
-	to, previous := p.through(r.At), p.previous(from)
+	to, previous := p.keepBackfill(from, p.through(r.At), j.now()), p.previous(from)
 	called, err = transact(ctx, j.driver.config.Store, j.name, from, to,
 		func(ctx context.Context) error {
 			j.logDrop(p, from, previous)
@@ -124,7 +124,7 @@ func (p plan) refusal(c Checkpoint, r Run) error {
 // the replica may not survive.
 func (j *Job) logDrop(p plan, c Checkpoint, previous time.Time) {
 	switch ended := p.ended(c); {
-	case p.dropsTicks(c) && (previous.After(ended) || !c.isBackfill()):
+	case p.dropsTicks(c) && (previous.After(ended) || !p.isBackfilling(c)):
 		j.warn("schedule: owed ticks before the row's Since or WithStartAt were dropped;"+
 			" backfill them if they are needed", "first", c.Next, "from", ended, "through", previous)
 	case previous.After(ended):

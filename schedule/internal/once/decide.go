@@ -26,7 +26,6 @@ type facts struct {
 	attempts   attempts
 	runs       []ledger.Run // oldest first; empty before the nodes are read
 	runsSince  time.Time    // see ledger.Runs.Since
-	backfilled time.Time    // see Job
 }
 
 // An action is what a replica does next for a job.
@@ -58,8 +57,11 @@ func decide(f facts) decision {
 	due, ran, since := p.due(d.at), f.ranPlain(d.at), wholeMs(p.since)
 	switch {
 	case d.at.Before(c.Next), !c.Next.After(c.Done) && !d.at.Equal(c.Next):
-		// Next only falls until a tick commits, so replicas with two schedules do not fight over it.
+		// The earliest Next wins, so replicas with two schedules do not fight over it.
 		// The second case repairs a checkpoint that an operator has edited.
+		d.action, d.to = setNext, p.keepBackfill(c, Checkpoint{c.Done, d.at}, f.now)
+	case p.isReplacedByEdit(c, d.at):
+		// Next rises only here. A replica that starts later would take the edit for an absence.
 		d.action, d.to = setNext, Checkpoint{c.Done, d.at}
 	case p.enabled && c.Done.Before(since.Add(-ms)) && !since.After(earlier(d.at, f.now)):
 		// If no tick was due while the row was absent, other replicas would take this for an edit.
@@ -101,7 +103,7 @@ var started = []ledger.Status{
 // the oldest owed tick. It stops before a tick that they are known not to have run. Ticks that the
 // history has forgotten count as run if a later one has run. A backfill repeats all such ticks.
 func (f facts) ranPlain(from time.Time) (through time.Time) {
-	if f.lacksCommit() || !from.After(f.backfilled) {
+	if f.lacksCommit() || f.plan.isBackfilling(f.checkpoint) {
 		return through
 	}
 	p := f.plan

@@ -72,9 +72,6 @@ type Job struct {
 	problem problem
 	counted count
 	tried   attempts // a copy of the loop's
-
-	firstDone  time.Time // of the first load
-	backfilled time.Time // the checkpoint was here, and has moved back to before firstDone
 }
 
 // NewJob returns a Job whose loop has not started.

@@ -78,13 +78,8 @@ func (j *Job) load(ctx context.Context) (c Checkpoint, err error) {
 func (j *Job) update(known, c Checkpoint) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	switch {
-	case !j.loaded:
-		j.firstDone = c.Done
-	case !j.copy.equal(known) && j.copy.Done.After(c.Done):
+	if j.loaded && !j.copy.equal(known) && j.copy.Done.After(c.Done) {
 		return // a commit has overtaken the load
-	case c.Done.Before(earlier(j.firstDone, known.Done)):
-		j.backfilled = later(j.backfilled, earlier(known.Done, j.now()))
 	}
 	j.setCopy(c)
 }
@@ -99,15 +94,37 @@ func (j *Job) firstCheckpoint(ctx context.Context, p plan) (Checkpoint, error) {
 	if last := p.floor(c.Done); !last.IsZero() && ledger.HasCheckpoint(j.peek(ctx, last).Owner) {
 		return p.startingAt(c, last), nil
 	}
-	select {
-	case j.driver.historyReads <- struct{}{}:
-		defer func() { <-j.driver.historyReads }()
-	case <-ctx.Done():
-		return c, ctx.Err()
+	read, err := j.readHistory(ctx)
+	if err != nil {
+		return c, err
 	}
-	read, _ := j.driver.config.Access.Engine.Jobs().ReadJob(ctx, j.name)
 	if !read.Answered() && j.now().Sub(p.added) < historyPatience {
 		return c, errNoQuorum
 	}
 	return p.continuing(c, read.Runs().All), nil
+}
+
+// awaitsSince reports whether the job is a new row whose Since is in the future. A checkpoint would
+// fix the start of its first period, although that Since may still change. It may read the nodes.
+func (j *Job) awaitsSince(ctx context.Context) bool {
+	if !isAhead(j.config.Since, j.now()) {
+		return false
+	}
+	if _, loaded := j.checkpoint(); loaded {
+		return false
+	}
+	read, err := j.readHistory(ctx)
+	return err != nil || !read.Answered() || len(read.Runs().All) == 0 && read.Owed().Ticks == 0
+}
+
+// readHistory waits for the job's turn among the new jobs. It fails only if ctx ends first.
+func (j *Job) readHistory(ctx context.Context) (ledger.Snapshot, error) {
+	select {
+	case j.driver.historyReads <- struct{}{}:
+		defer func() { <-j.driver.historyReads }()
+	case <-ctx.Done():
+		return ledger.Snapshot{}, ctx.Err()
+	}
+	read, _ := j.driver.config.Access.Engine.Jobs().ReadJob(ctx, j.name)
+	return read, nil
 }

@@ -16,6 +16,8 @@ const (
 	minPoll, maxPoll = 5 * time.Second, time.Minute
 	// retireDelay is how long a job stays after its last tick.
 	retireDelay = time.Hour
+	// sincePoll is the longest sleep of a row that awaits its Since.
+	sincePoll = 24 * time.Hour
 )
 
 // atOnce is the result of a step after which the next one need not wait.
@@ -38,6 +40,9 @@ type loop struct {
 
 // step acts on the oldest tick, and returns the time of the next step.
 func (l *loop) step(ctx context.Context) time.Time {
+	if l.awaitsSince(ctx) {
+		return earlier(l.config.Since.Add(-maxClockLead), l.now().Add(sincePoll))
+	}
 	if !l.justRead {
 		l.ownToken = 0
 	}
@@ -82,10 +87,7 @@ func (l *loop) step(ctx context.Context) time.Time {
 // facts gathers the facts. pause and runs are what the caller has read from the nodes.
 func (l *loop) facts(pause script.Pause, runs ledger.Runs) facts {
 	c, _ := l.checkpoint()
-	l.mu.Lock()
-	backfilled := l.backfilled
-	l.mu.Unlock()
-	return facts{plan: l.plan(), checkpoint: c, attempts: l.attempts, backfilled: backfilled,
+	return facts{plan: l.plan(), checkpoint: c, attempts: l.attempts,
 		runs: runs.All, runsSince: runs.Since(), now: l.now(), localNow: l.driver.localNow(),
 		paused: l.config.Claimer.Controls.Pause(l.name, pause).InForce()}
 }

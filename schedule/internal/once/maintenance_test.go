@@ -240,13 +240,118 @@ func TestBackfillOfARowSurvivesUntilItsSinceIsRead(t *testing.T) {
 		until(1)
 		s.putRow(every(30))
 		until(2)
-		s.mu.Lock()
-		row := s.rows["bill"]
-		row.Since = minute(-30)
-		s.rows["bill"] = row
-		s.mu.Unlock()
+		s.editRow(func(row *schedule.Job) { row.Since = minute(-30) })
 		s.backfill(-30)
 		until(31)
 		s.wantPeriods("bill", "-30-0 0-30")
 	})
+}
+
+func TestBackfillRepeatsTheRunsOfARollback(t *testing.T) {
+	for name, meanwhile := range map[string]func(*service){
+		"on the same replicas": func(*service) {},
+		"after a deploy":       func(s *service) { s.deploy() },
+		"across a deploy": func(s *service) {
+			s.define(s.added, "bill", every(10), failsAt(30))
+			s.deploy()
+			until(47)
+			s.define(s.added, "bill", every(10), nil)
+			s.deploy()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(s *service) {
+				s.define(s.added, "bill", every(10), nil, schedule.WithStartAt(minute(0)))
+				s.start(1)
+				until(15)
+				s.definePlain("bill", every(10))
+				s.deploy()
+				until(45)
+				s.define(s.added, "bill", every(10), nil)
+				s.deploy()
+				s.start(1)
+				until(46)
+				s.backfill(10)
+				meanwhile(s)
+				until(55)
+				s.wantPeriods("bill", "0-10 20 30 40 10-20 20-30 30-40 40-50")
+				if c, _ := s.store.Load().Get("bill"); !c.Next.Equal(minute(60)) {
+					s.Errorf("got %v after the backfill, want the next tick", c)
+				}
+			})
+		})
+	}
+}
+
+func TestRowGainsTheOptionAndIsBackfilled(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.define(s.rows, "bill", every(10), nil)
+		s.editRow(func(row *schedule.Job) { row.Since, row.Options = minute(10), nil })
+		s.start(1)
+		until(32)
+		s.editRow(func(row *schedule.Job) {
+			row.Options = []schedule.JobOption{schedule.WithExactlyOnce()}
+		})
+		s.deploy()
+		until(33)
+		s.wantPeriods("bill", "10 20 30")
+		s.backfill(10)
+		until(42)
+		s.wantPeriods("bill", "10 20 30 10-20 20-30 30-40")
+	})
+}
+
+func TestEditsLeaveNoGapAfterADeploy(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.start(2)
+		until(0.5)
+		s.putRow(every(1))
+		until(1.5)
+		s.putRow(every(30))
+		until(7)
+		s.putRow(every(5))
+		until(8)
+		s.deploy()
+		until(11)
+		s.wantPeriods("bill", "0.5-1 1-10")
+		s.wantLog(0, "WARN.*dropped")
+	})
+}
+
+func TestFutureSinceOfANewRowCanBeCorrected(t *testing.T) {
+	for name, first := range map[string]float64{"to earlier": 55, "to later": 4} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(s *service) {
+				s.define(s.rows, "bill", every(10), nil)
+				s.editRow(func(row *schedule.Job) { row.Since = minute(first) })
+				s.start(1)
+				until(2)
+				s.editRow(func(row *schedule.Job) { row.Since = minute(7) })
+				s.must(schedule.Refresh(s.Context(), s.operator))
+				until(11)
+				s.wantPeriods("bill", "7-10")
+				s.wantLog(0, "WARN.*checkpoint")
+			})
+		})
+	}
+}
+
+func TestRenameOfARowCausesNoWarning(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.define(s.rows, "bill", every(10), nil, schedule.WithStartAt(minute(30)))
+		s.editRow(func(row *schedule.Job) { row.Since = minute(20) })
+		s.start(1)
+		until(31)
+		s.wantPeriods("bill", "20-30")
+		s.wantLog(0, "WARN")
+	})
+}
+
+// editRow changes the row "bill", without a Refresh.
+func (s *service) editRow(edit func(*schedule.Job)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	row := s.rows["bill"]
+	edit(&row)
+	s.rows["bill"] = row
 }

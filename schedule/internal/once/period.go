@@ -150,6 +150,13 @@ func (p plan) dropsTicks(c Checkpoint) bool {
 	return c.owesBefore(later(p.original().earliest(), p.spec.Bounds.StartAt))
 }
 
+// isReplacedByEdit reports whether the checkpoint owes ticks before the row's Since, and the edits
+// that this replica has seen have replaced all of them.
+func (p plan) isReplacedByEdit(c Checkpoint, oldest time.Time) bool {
+	return c.owesBefore(p.earliest()) && !oldest.Before(p.earliest()) && !p.dropsTicks(c) &&
+		!p.isBackfilling(c)
+}
+
 // previous returns where the next period starts. It differs from ended only if Since or WithStartAt
 // gives up the time between them.
 func (p plan) previous(c Checkpoint) time.Time {

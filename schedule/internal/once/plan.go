@@ -80,6 +80,24 @@ func (p plan) nextDue(now time.Time) time.Time { return p.due(p.after(now.Add(-p
 // through returns the checkpoint of a job that is done through t.
 func (p plan) through(t time.Time) Checkpoint { return Checkpoint{wholeMs(t), p.after(t)} }
 
+// backfillMark is the time from Done to Next while a backfill is in progress. The same ticks are
+// owed as with the true Next, but all replicas can see the backfill, also after a restart.
+const backfillMark = 2 * ms
+
+// isBackfilling reports whether an operator has lowered c, and the job has not caught up since.
+func (p plan) isBackfilling(c Checkpoint) bool {
+	return !c.Next.Before(c.Done) && c.Next.Sub(c.Done) <= backfillMark &&
+		!wholeMs(p.since).Equal(c.Done.Add(ms)) // a Since on a tick looks the same
+}
+
+// keepBackfill returns to, with the mark of a backfill if from has it and another tick is due.
+func (p plan) keepBackfill(from, to Checkpoint, now time.Time) Checkpoint {
+	if p.isBackfilling(from) && !p.due(to.Next).After(now) {
+		to.Next = earlier(to.Next, to.Done.Add(backfillMark))
+	}
+	return to
+}
+
 // start returns the time after which the ticks of a new job or of new times count. A Since that
 // precedes done says nothing about when the times have changed.
 func (p plan) start(done time.Time) time.Time {

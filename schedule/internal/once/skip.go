@@ -36,7 +36,7 @@ func (j *Job) Skip(ctx context.Context, through time.Time) error {
 				defer hold.Unlock(context.WithoutCancel(ctx))
 			}
 		}
-		from, to = c, p.past(later(p.oldest(c), p.floor(through)))
+		from, to = c, p.keepBackfill(c, p.past(later(p.oldest(c), p.floor(through))), j.now())
 		if err = j.move(ctx, from, to, "Skip"); err == nil {
 			j.skipped(p.oldest(from), p.ended(from), p.ended(to))
 			return nil
