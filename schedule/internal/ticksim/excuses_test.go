@@ -70,7 +70,7 @@ var (
 	wrongReport = newExcuse("reported twice, or despite a run, after most nodes restarted",
 		"A tick can be reported twice if most nodes lose their data between the reports.")
 	rowGotTimeBack = newExcuse("a row got its time back, without Since or unseen by the replica",
-		"If a row loses a time and gets it back")
+		"Suppose that a customer moves a report")
 )
 
 // Why an action of an operator had another effect than usual.
