@@ -143,7 +143,7 @@ func (a account) addTo(h *JobHistory, majority bool) {
 	if countsOwed {
 		a.summarize(h)
 		for i, t := range h.Ticks {
-			h.Ticks[i].Unattended = t.Owed && (a.stopped || h.Owed.Unattended)
+			h.Ticks[i].Unattended = t.Owed && (t.IfDue || a.stopped || h.Owed.Unattended)
 		}
 	}
 }

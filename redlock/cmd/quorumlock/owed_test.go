@@ -209,3 +209,12 @@ func TestARequestThatOnlyTheReplicasRefuseNamesTheCheckpoint(t *testing.T) {
 		b.call("run", "bill").want(b.T, exitOther, "checkpoint can also rule out")
 	})
 }
+
+func TestNoRunIsPromisedForAJobThatOwedNothingWhenItWasRemoved(t *testing.T) {
+	withBilling(t, everyMinute, exactlyOnce, func(b *billing) {
+		b.until(1.5)
+		b.stopReplica()
+		b.until(20)
+		b.call("why", "bill", "00:02").want(b.T, exitOther, "only if a replica has the job")
+	})
+}
