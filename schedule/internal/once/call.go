@@ -114,6 +114,9 @@ func (p plan) refusal(c Checkpoint, r Run) error {
 	case r.Manual && !r.At.After(p.previous(c)):
 		return fmt.Errorf("schedule: not run: by Since or WithStartAt, the next period starts at %s",
 			p.previous(c).Format(claim.TimeLayout))
+	case r.Manual && p.leavesRest(c.Done):
+		return errors.New("schedule: not run: WithStopAt is a scheduled time, so the last period may" +
+			" belong to a renamed job; to run it here, set WithStopAt a second later")
 	case r.Manual && p.isMark(r.At):
 		return errors.New("schedule: not run: a tick is only a millisecond earlier; try again")
 	}

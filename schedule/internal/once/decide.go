@@ -55,7 +55,10 @@ func decide(f facts) decision {
 	p, c := f.plan, f.checkpoint
 	d := decision{action: run, at: p.oldest(c)}
 	due, ran, since := p.due(d.at), f.ranPlain(d.at), wholeMs(p.since)
-	switch {
+	switch lapsed := p.firstLapsed(c, d.at); {
+	case !lapsed.IsZero():
+		// The job then looks like one that was absent, whose Since or WithStartAt leaves a gap.
+		d.action, d.to = setNext, Checkpoint{c.Done, lapsed}
 	case d.at.Before(c.Next), !c.Next.After(c.Done) && !d.at.Equal(c.Next):
 		// The earliest Next wins, so replicas with two schedules do not fight over it.
 		// The second case repairs a checkpoint that an operator has edited.

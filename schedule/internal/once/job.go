@@ -22,7 +22,7 @@ type Host interface {
 	Start(
 		ctx context.Context, claim func(context.Context) (*claim.Grant, error),
 	) (done <-chan error, err error)
-	// Retire is called an hour after the last tick of a schedule that has ended.
+	// Retire is called an hour after the last tick of a schedule, or after a row's WithStopAt.
 	Retire()
 }
 
@@ -82,6 +82,10 @@ func (d *Driver) NewJob(config JobConfig, origin Origin) *Job {
 	if old, since := origin.Edited, config.Since; old != nil && !since.IsZero() &&
 		!since.Before(old.config.Since) && !isAhead(since, j.now()) {
 		j.former = new(old.plan())
+		if stop := j.former.stop(); !stop.IsZero() && stop.Before(since) &&
+			!config.Spec.HasEnded(since) {
+			j.enabled.Store(true) // a row that has ended counts as absent
+		}
 		if c, loaded := old.checkpoint(); loaded && !c.owesBefore(j.former.earliest()) {
 			j.former.former = nil // no tick of the schedules before it is owed
 		}

@@ -142,7 +142,12 @@ func (l *loop) rest(ctx context.Context, f facts, next time.Time) time.Time {
 		!l.settle(ctx, done) {
 		return earlier(wake, l.nextPoll())
 	}
-	if !next.Before(gocronx.Never) && f.now.Sub(later(done, l.foundAt)) > retireDelay {
+	// A row stays until its WithStopAt, or its renewal before then would look like an absence.
+	end := later(done, l.foundAt)
+	if !f.plan.since.IsZero() {
+		end = later(end, f.plan.stop())
+	}
+	if !next.Before(gocronx.Never) && f.now.Sub(end) > retireDelay {
 		l.Stop()
 		l.config.Host.Retire()
 	}

@@ -27,6 +27,8 @@ func TestRenameContinuesThePeriods(t *testing.T) {
 					until(15)
 					_, _ = schedule.Trigger(s.Context(), s.operator, "new")
 				}
+				until(27) // and this one is the new job's
+				_, _ = schedule.Trigger(s.Context(), s.operator, "old")
 				until(41)
 				s.wantPeriods("old", "0-10 10-20")
 				s.wantPeriods("new", "20-30 30-40")
@@ -354,4 +356,77 @@ func (s *service) editRow(edit func(*schedule.Job)) {
 	row := s.rows["bill"]
 	edit(&row)
 	s.rows["bill"] = row
+}
+
+func TestRenewedRowIsBilledOnlyWhileItRuns(t *testing.T) {
+	for name, c := range map[string]struct {
+		stop, renewed, since float64
+		unseen               bool
+		want                 string
+		gaps                 int
+	}{
+		"before its end":       {235, 230, 230, false, "1-120 120-240", 0},
+		"soon after its end":   {235, 250, 250, false, "1-120 250-360", 1},
+		"after it has retired": {125, 250, 250, false, "1-120 250-360", 1},
+		"while no replica ran": {125, 250, 250, true, "1-120 250-360", 1},
+		"in advance":           {125, 130, 250, false, "1-120 250-360", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(s *service) {
+				until(1)
+				s.define(s.rows, "bill", every(120), nil, schedule.WithStopAt(minute(c.stop)))
+				s.start(2)
+				if until(c.renewed); c.unseen {
+					s.stop()
+				}
+				s.define(s.rows, "bill", every(120), nil)
+				s.editRow(func(row *schedule.Job) { row.Since = minute(c.since) })
+				s.must(schedule.Refresh(s.Context(), s.operator))
+				until(c.renewed + 1)
+				s.start(1)
+				until(c.since + 115)
+				s.wantPeriods("bill", c.want)
+				s.wantLog(c.gaps, "WARN.*Since.* through=")
+			})
+		})
+	}
+}
+
+func TestRenameCanBeUndone(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.define(s.added, "old", every(10), nil,
+			schedule.WithStartAt(minute(0)), schedule.WithStopAt(minute(20)))
+		s.start(1)
+		until(35)
+		s.define(s.added, "old", every(10), nil, schedule.WithStartAt(minute(40)))
+		s.deploy()
+		until(41)
+		s.wantPeriods("old", "0-10 30-40")
+	})
+}
+
+func TestTriggerBillsTheRestOfAJobThatEndsBetweenTicks(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.define(s.added, "bill", every(10), nil, schedule.WithStopAt(minute(15)))
+		s.start(1)
+		until(15)
+		_, err := schedule.Trigger(s.Context(), s.operator, "bill")
+		s.must(err)
+		until(16)
+		if got := s.callsOf("bill"); len(got) != 2 || !got[1].Previous.Equal(minute(10)) {
+			s.Errorf("got %v, want a manual run that follows the last tick", got)
+		}
+	})
+}
+
+func TestRenewedRowKeepsTheTicksThatItOwed(t *testing.T) {
+	inBubble(t, func(s *service) {
+		until(1)
+		s.define(s.rows, "bill", every(10), failsAt(20), schedule.WithStopAt(minute(25)))
+		s.start(2)
+		until(42)
+		s.putRow(every(10))
+		until(51)
+		s.wantPeriods("bill", "1-10 10-20 42-50")
+	})
 }

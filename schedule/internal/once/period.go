@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
 // This file computes where periods start. It is pure.
@@ -143,6 +144,36 @@ func (p plan) enabledAt(c Checkpoint) time.Time {
 		return wholeMs(o.since)
 	}
 	return time.Time{}
+}
+
+// firstLapsed returns the first scheduled time that Since or WithStartAt leaves out when a job is
+// renewed after its last tick, or zero. A replica that saw the renewal knows more; see NewJob.
+func (p plan) firstLapsed(c Checkpoint, oldest time.Time) time.Time {
+	if c.Next.Before(gocronx.Never) || !oldest.Before(gocronx.Never) || p.former != nil ||
+		p.spec.IsOneTime() {
+		return time.Time{}
+	}
+	first := plan{spec: p.spec.WithoutStart()}.after(c.Done)
+	if !first.Before(later(p.earliest(), p.spec.Bounds.StartAt)) {
+		return time.Time{}
+	}
+	return first
+}
+
+// stop returns the WithStopAt of a recurring job, or zero.
+func (p plan) stop() time.Time {
+	if p.spec.IsOneTime() {
+		return time.Time{}
+	}
+	return p.spec.Bounds.StopAt
+}
+
+// leavesRest reports whether WithStopAt is the first scheduled time after t, as in a rename. The
+// period that ends there belongs to the job that starts there.
+func (p plan) leavesRest(t time.Time) bool {
+	stop := p.stop()
+	p.spec.Bounds.StopAt = time.Time{}
+	return !stop.IsZero() && p.after(t).Equal(stop)
 }
 
 // dropsTicks reports whether Since or WithStartAt gives up a tick that the checkpoint owes.
