@@ -24,7 +24,8 @@ import (
 //
 // Use it on all replicas, for crontabs and times of day, with one gocron scheduler for each Elector.
 // gocron drops a job's further ticks while one waits. A run that was queued or in progress on a
-// failed leader is not repeated.
+// failed leader is not repeated. If a job is due more than twice a second, lower WithGuard to half
+// of its interval. A standby takes over no tick through AsLocker.
 func WithTakeover(limit time.Duration) ElectorOption {
 	return func(e *Elector) { e.waits = &tickWaits{elector: e, limit: limit} }
 }
@@ -133,6 +134,9 @@ func (w *tickWaits) begin(ctx context.Context, job string, asked clock.Reading) 
 		})
 	}
 	if t == nil {
+		if job != "" {
+			call.Backdate(0) // see AsLocker
+		}
 		w.notify()
 	}
 	return call
@@ -160,6 +164,9 @@ func (w *tickWaits) await(ctx context.Context, call *takeover.Call, asked clock.
 			return w.lateError(failure)
 		case verdict == takeover.Run:
 			failure = w.elector.confirm(ctx, t, asked)
+			if failure == nil && call.SetBack() > 0 { // the mark must not be older than the tick
+				failure = w.elector.confirm(ctx, t, asked.Add(call.SetBack()))
+			}
 			if failure == nil && !usual && w.expired(call) {
 				return w.lateError(nil)
 			}

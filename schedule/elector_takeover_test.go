@@ -21,7 +21,9 @@ type election struct {
 	config  redlock.Config
 	when    func() gocron.JobDefinition
 	jobOpts []gocron.JobOption
-	setup   time.Duration // between NewElector and gocron's start
+	slots   gocron.LimitMode // of a limit of one job at a time, if set
+	locker  bool             // use AsLocker
+	setup   time.Duration    // between NewElector and gocron's start
 	log     logBuffer
 	runs    atomic.Int32
 }
@@ -62,7 +64,14 @@ func (e *election) join() (c contender) {
 	e.ok(err)
 	c.Elector, err = NewElector(c.client, "cron", e.opts...)
 	e.ok(err)
-	c.Scheduler, err = gocron.NewScheduler(gocron.WithDistributedElector(c.Elector))
+	opts := []gocron.SchedulerOption{gocron.WithDistributedElector(c.Elector)}
+	if e.locker {
+		opts[0] = gocron.WithDistributedLocker(c.AsLocker())
+	}
+	if e.slots != 0 {
+		opts = append(opts, gocron.WithLimitConcurrentJobs(1, e.slots))
+	}
+	c.Scheduler, err = gocron.NewScheduler(opts...)
 	e.ok(err)
 	_, err = c.NewJob(e.when(), gocron.NewTask(func() { e.runs.Add(1) }), e.jobOpts...)
 	e.ok(err)
@@ -160,6 +169,67 @@ func TestTakeoverRepeatsNoTickOfAFastClock(t *testing.T) {
 			e.ok(leader.Close())
 			e.sleepUntil(130 * time.Second)
 			e.want(1, "") // only the next tick
+		})
+	}
+}
+
+func TestTakeoverAddsNoRun(t *testing.T) {
+	t.Parallel()
+	handOver := func(e *election, leader contender, at time.Duration) {
+		e.sleepUntil(at)
+		e.ok(leader.Close())
+		time.Sleep(35 * time.Second)
+	}
+	for _, step := range []time.Duration{-2 * time.Second, -40 * time.Second} {
+		inElection(t, "the leader's clock steps by "+step.String(), func(e *election) {
+			leader, _ := e.join(), e.join()
+			e.sleepUntil(110 * time.Second)
+			e.nodes.StepClock(leader.client, step)
+			handOver(e, leader, 125*time.Second)
+			e.want(2, "")
+		})
+	}
+	inElection(t, "behind a job without the locker", func(e *election) {
+		e.locker, e.slots = true, gocron.LimitModeWait
+		leader, standby := e.join(), e.join()
+		_, err := standby.NewJob(gocron.CronJob("58 * * * * *", true),
+			gocron.NewTask(time.Sleep, 5*time.Second), gocron.WithDisabledDistributedJobLocker(true))
+		e.ok(err)
+		handOver(e, leader, 70*time.Second)
+		e.want(1, "took over")
+	})
+	inElection(t, "of a DurationJob", func(e *election) {
+		e.when = func() gocron.JobDefinition { return gocron.DurationJob(time.Minute) }
+		leader := e.join()
+		time.Sleep(4600 * time.Millisecond)
+		e.join()
+		handOver(e, leader, 130*time.Second)
+		e.want(2, "")
+	})
+}
+
+func TestTakeoverBesideADurationJob(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		interval, guard time.Duration
+		slots           gocron.LimitMode
+	}{
+		"with a guard below its interval": {200 * time.Millisecond, 100 * time.Millisecond, 0},
+		"with one slot and a queue":       {time.Minute, DefaultGuard, gocron.LimitModeWait},
+		"with one slot and no queue":      {time.Minute, DefaultGuard, gocron.LimitModeReschedule},
+	} {
+		inElection(t, name, func(e *election) {
+			e.opts, e.slots = append(e.opts, WithGuard(c.guard)), c.slots
+			both := []contender{e.join(), e.join()}
+			for _, r := range both { // the standby's ticks are 27 s before the crontab's
+				time.Sleep(15330 * time.Millisecond)
+				_, err := r.NewJob(gocron.DurationJob(c.interval), gocron.NewTask(func() {}))
+				e.ok(err)
+			}
+			e.sleepUntil(179 * time.Second)
+			e.cut(both[0])
+			e.sleepUntil(230 * time.Second)
+			e.want(3, "started late")
 		})
 	}
 }

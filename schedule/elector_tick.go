@@ -128,8 +128,8 @@ func (e *Elector) standbyError() error {
 // AsLocker returns the Elector as a locker for gocron.WithDistributedLocker. It decides as IsLeader
 // does, and the log then names the job of a tick that did not run.
 //
-// With WithTakeover and gocron.WithLimitConcurrentJobs, all jobs must use this locker. A tick that
-// has waited behind any other job looks new, and can run again after a change of leader.
+// Even with WithTakeover, a standby answers at once and only warns of a lost tick. A job can bypass
+// a locker, and a tick that was queued behind such a job would look new and run twice.
 func (e *Elector) AsLocker() gocron.Locker { return leaderLocker{e} }
 
 // A leaderLocker is a gocron.Locker that lets only the leader run jobs.

@@ -194,6 +194,9 @@ func (t *Tracker) Pass() bool {
 			runnable = true
 			continue
 		}
+		if c.vague {
+			continue
+		}
 		// After a loss of data, only the previous leader knows what has run.
 		refused, lost = true, lost || c.asked.Wall <= t.marks.Lost+t.guard
 	}

@@ -42,15 +42,26 @@ func (q *queue) refuse(refillBy time.Duration) {
 
 // A job is what the calls have shown about one of gocron's jobs.
 type job struct {
-	queue                  // of gocron.WithSingletonMode
-	asked clock.Reading    // the last call
-	dues  [2]time.Duration // of the last call, and of the one before
+	queue                   // of gocron.WithSingletonMode
+	asked  clock.Reading    // the last call
+	before clock.Reading    // the call before that
+	dues   [2]time.Duration // of the last call, and of the one before
 
 	onSecond  bool // a tick was due early in a second, as a crontab's are
 	matched   bool // a leader has stored a mark at one of its ticks
 	unmatched bool // a working leader has stored none at one of its ticks
 
 	firstWait *Report // its wait for new nodes, until its interval shows whether that cost ticks
+}
+
+// setBack returns how far the wall clock was set back since gocron set the job's timer. That was at
+// the last call, or earlier if that call was queued.
+func (j *job) setBack(now clock.Reading) time.Duration {
+	d := max(j.asked.Wall-j.asked.Mono, j.before.Wall-j.before.Mono) - (now.Wall - now.Mono)
+	if d < askDelay {
+		return 0
+	}
+	return d
 }
 
 // hasCommonTicks reports whether the job seems to be due at the same times on all replicas, unlike

@@ -139,6 +139,18 @@ func TestALateCallMayBeForAnOldTick(t *testing.T) {
 	}
 }
 
+func TestAClockThatIsSetBackDuringAWaitHidesNoMark(t *testing.T) {
+	t.Parallel()
+	r := replica{NewTracker(1, guard, 30*s, clock.Reading{Wall: tick})}
+	r.refuse("b", 5*s)
+	call := r.ask("a")
+	r.Observe(clock.Reading{Mono: r.now.Mono, Wall: old}, "", 0)
+	r.lead()
+	if got, _ := r.Check(call); got != Refuse {
+		t.Errorf("got %d, want %d", got, Refuse)
+	}
+}
+
 func TestAReturningLeaderDoubtsOnlyDelayedCalls(t *testing.T) {
 	t.Parallel()
 	for after, want := range map[time.Duration]Verdict{9 * s: Run, 9400 * ms: Run, 9700 * ms: Refuse} {

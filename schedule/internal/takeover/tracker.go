@@ -46,11 +46,20 @@ type Call struct {
 	asked, due clock.Reading    // when gocron asked, and when the tick was probably due
 	earlier    [2]time.Duration // job.dues before this call
 	age        Age
-	term       string // set if the replica was the established leader when gocron asked
+	term       string        // set if the replica was the established leader when gocron asked
+	setBack    time.Duration // see SetBack
+	vague      bool          // no standby can tell when the leader's tick was due
 
 	refusal   error
 	refusedAt time.Duration
 }
+
+// SetBack returns by how much the call's tick can be due after the time at which gocron asked. A
+// timer ignores that the wall clock is set back, and so fires early by that clock.
+func (c *Call) SetBack() time.Duration { return c.setBack }
+
+// Backdate records that a standby's call may stand for any tick since the given time.
+func (c *Call) Backdate(since time.Duration) { c.age.Own, c.vague = min(c.age.Own, since), true }
 
 // NewTracker returns a Tracker for an election on the given number of nodes.
 func NewTracker(nodes int, guard, limit time.Duration, now clock.Reading) *Tracker {
@@ -76,6 +85,11 @@ func (t *Tracker) Observe(now clock.Reading, term string, validity time.Duration
 	}
 	if now.Since(last) > 2*t.Heartbeat() {
 		t.thaw(last)
+	}
+	if now.Wall < last.Wall { // limitTo takes the marks back, so the calls must follow
+		for c := range t.open {
+			c.age.Shared = min(c.age.Shared, now.Wall)
+		}
 	}
 	// A restarted node's data begins a moment after this client has found its lease gone there.
 	allowance := t.guard / 2
@@ -133,8 +147,12 @@ func (t *Tracker) Begin(key any, name string, asked clock.Reading) (c *Call, isN
 		c.due = t.chainDue
 	}
 	t.checkFirstWait(j, asked.Since(j.asked))
-	j.asked, j.dues = asked, [2]time.Duration{c.due.Wall, j.dues[0]}
+	c.setBack = j.setBack(asked)
+	j.before, j.asked, j.dues = j.asked, asked, [2]time.Duration{c.due.Wall, j.dues[0]}
 	j.onSecond = j.onSecond || c.due.Wall%time.Second < time.Second/4
+	if t.term == "" && !isNew && c.due == asked && !j.onSecond && !j.matched {
+		c.Backdate(c.earlier[0]) // the leader runs a DurationJob at another time in the interval
+	}
 	t.follow(c)
 	return c, isNew
 }
@@ -142,7 +160,8 @@ func (t *Tracker) Begin(key any, name string, asked clock.Reading) (c *Call, isN
 // newJob returns the state of a job before its first call. It may be a forgotten job with a new
 // key. An established leader ignores that, or it would refuse the first tick of every new job.
 func (t *Tracker) newJob() *job {
-	j := &job{queue: t.orphan, asked: t.created, dues: [2]time.Duration{t.created.Wall, never}}
+	j := &job{queue: t.orphan, asked: t.created, before: t.created,
+		dues: [2]time.Duration{t.created.Wall, never}}
 	if t.established() {
 		j.refillBy = never
 	}
@@ -213,7 +232,9 @@ func (t *Tracker) Refused(c *Call, refusal error, canceled bool) {
 	default: // calls that never pause must not keep a leader refusing for ever
 	}
 	c.refusal, c.refusedAt = refusal, t.now.Wall
-	t.chainDue, t.chainBy = c.due, t.now.Mono+askDelay
+	if !c.vague || t.now.Since(c.due) > t.Heartbeat() { // otherwise it has hardly held its slot
+		t.chainDue, t.chainBy = c.due, t.now.Mono+askDelay
+	}
 	t.shared.refuse(t.settledAt)
 	c.job.refuse(t.settledAt)
 	t.shared.occupied = canceled // gocron's StopJobs keeps the queue for the next Start
