@@ -6,18 +6,20 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 )
 
 // A jobResult is the checked outcome of all ticks of one job.
 type jobResult struct {
 	job              string
 	due, once, twice int
-	late             int            // ran once, as a catch-up run
-	interrupted      int            // started but did not finish
-	ranBy            map[string]int // ticks run, by replica
-	missed           []miss         // not run, for an accepted reason
-	stalls           []stall        // caused by the machine and not by a fault
-	violations       []string       // broken guarantees
+	late             int             // ran once, as a catch-up run
+	interrupted      int             // started but did not finish
+	ranBy            map[string]int  // ticks run, by replica
+	missed           []miss          // not run, for an accepted reason
+	stalls           []stall         // caused by the machine and not by a fault
+	violations       ticktest.Faults // broken guarantees
 
 	reported      map[int64]string // by tick (Unix ms): asMissed or asLost
 	reportedAgain int              // reported again, for an accepted reason
@@ -107,30 +109,28 @@ func checkTicks(
 // checkRuns checks that every run belongs to a scheduled time, did not start early, and was not
 // repeated. It includes runs outside the counted period.
 func (res *jobResult) checkRuns(runs map[int64][]record) {
+	var ran ticktest.Record
 	for _, ms := range slices.Sorted(maps.Keys(runs)) {
 		at, all := time.UnixMilli(ms), runs[ms]
 		if !at.Equal(at.Truncate(interval)) {
-			res.violation("%s.%03d ran, which is not a scheduled time", clockTime(at), ms%1000)
-		}
-		if len(all) > 1 {
-			res.violation("%s ran on %s and %s", clockTime(at), all[0].Replica, all[1].Replica)
+			res.violations.Errorf("%s.%03d ran, which is not a scheduled time", clockTime(at), ms%1000)
 		}
 		for _, r := range all {
+			ran.Add(ticktest.Run{Job: r.Job, At: at, Token: r.Token, Replica: r.Replica,
+				Began: r.receivedAt})
 			if ahead := at.Sub(r.receivedAt); ahead > earlyTolerance {
-				res.violation("%s ran on %s, %v before it was due", clockTime(at), r.Replica, ahead)
+				res.violations.Errorf("%s ran on %s, %v before it was due",
+					clockTime(at), r.Replica, ahead)
 			}
 		}
 	}
+	ran.Once(&res.violations)
 }
 
 // replicaName returns the replica that a process belongs to: "web-2" for "web-2.1".
 func replicaName(process string) string {
 	name, _, _ := strings.Cut(process, ".")
 	return name
-}
-
-func (res *jobResult) violation(format string, args ...any) {
-	res.violations = append(res.violations, fmt.Sprintf(format, args...))
 }
 
 func (res *jobResult) addMiss(
@@ -150,7 +150,7 @@ func (res *jobResult) addMiss(
 		}
 		details += fmt.Sprintf("\n      %s: %s", r.Replica, r.Text)
 	}
-	res.violation("%s did not run, and the records show no reason; replicas recorded: %s",
+	res.violations.Errorf("%s did not run, and the records show no reason; replicas recorded: %s",
 		clockTime(at), details)
 }
 
@@ -161,7 +161,7 @@ func (res *jobResult) checkTokens(runs map[int64][]record) {
 	for _, ms := range slices.Sorted(maps.Keys(runs)) {
 		for _, r := range runs[ms] {
 			if r.Token <= last {
-				res.violation("%s has token %d, not above the earlier token %d",
+				res.violations.Errorf("%s has token %d, not above the earlier token %d",
 					clockTime(time.UnixMilli(ms)), r.Token, last)
 			}
 			if !r.Late {

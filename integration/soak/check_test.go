@@ -74,7 +74,7 @@ func TestCheckTicks(t *testing.T) {
 	}{
 		"all once": {records: []record{first, ran(1, "web-2.1", 2)}},
 		"one twice": {records: []record{first, ran(1, "web-2.1", 2), ran(1, "web-1.1", 3)},
-			want: "12:00:01 ran on web-2.1 and web-1.1"},
+			want: "ran twice"},
 		"a token that falls": {records: []record{ran(0, "web-1.1", 5), ran(1, "web-2.1", 4)},
 			want: "has token 4"},
 		"one caught up after the next": {records: []record{caughtUp(1.5, ran(0, "web-1.1", 5)),
@@ -89,7 +89,7 @@ func TestCheckTicks(t *testing.T) {
 			want: "12:00:01.500 ran"},
 		"one twice, before what is counted": {records: []record{ran(-1, "web-1.1", 1),
 			ran(-1, "web-2.1", 2), ran(0, "web-1.1", 3), ran(1, "web-2.1", 4)},
-			want: "11:59:59 ran on web-1.1 and web-2.1"},
+			want: "ran twice"},
 		"one before it was due": {records: []record{first, receivedAt(0.5, ran(1, "web-3.1", 2))},
 			want: "12:00:01 ran on web-3.1, 500ms before it was due"},
 		"nothing was wrong": {records: takenBy2, want: none},

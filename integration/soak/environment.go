@@ -4,10 +4,11 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"strings"
+	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/integration"
+	"github.com/quorumlock/quorumlock/internal/testing/replicaproc"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -22,12 +23,16 @@ var baseOffsets = [replicas]time.Duration{0, -7 * time.Second, 90 * time.Second}
 // An environment holds the nodes, the replicas and all records. Each replica reaches the nodes
 // through its own proxies.
 type environment struct {
-	*replicaGroup
 	cluster *integration.Cluster
 	proxies []integration.Proxies // by replica
 	random  *rand.Rand
 
-	// Guarded by the group's mutex.
+	group     replicaproc.Group[record]
+	processes [replicas]*replicaproc.Replica // the newest of each replica
+	starts    [replicas]int                  // how often each replica was started
+	nodeIndex map[string]int                 // by the address of a proxy
+
+	mu     sync.Mutex // guards the fields below
 	faults []fault
 	stalls []stall
 }
@@ -37,9 +42,8 @@ func newEnvironment(ctx context.Context, seed uint64) (*environment, error) {
 	if err != nil {
 		return nil, err
 	}
-	env := &environment{replicaGroup: newReplicaGroup(), cluster: c,
-		random: rand.New(rand.NewPCG(seed, 0))}
-	env.offsets, env.nodeIndex = baseOffsets, map[string]int{}
+	env := &environment{cluster: c, random: rand.New(rand.NewPCG(seed, 0))}
+	env.group.Decode, env.nodeIndex = env.decode, map[string]int{}
 	if err := env.connect(ctx); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -48,7 +52,7 @@ func newEnvironment(ctx context.Context, seed uint64) (*environment, error) {
 
 // connect creates the replicas' proxies and admits the nodes.
 func (env *environment) connect(ctx context.Context) error {
-	for replica := range replicas {
+	for range replicas {
 		proxies, err := env.cluster.NewProxies()
 		if err != nil {
 			return err
@@ -57,7 +61,6 @@ func (env *environment) connect(ctx context.Context) error {
 			env.nodeIndex[addr] = i
 		}
 		env.proxies = append(env.proxies, proxies)
-		env.args[replica] = []string{"-addrs", strings.Join(proxies.Addrs(), ",")}
 	}
 	// The nodes are new, so they cannot have lost any locks.
 	client, err := redlock.New(redlock.Config{Addrs: env.cluster.Addrs(), TTL: ttl})
@@ -69,6 +72,6 @@ func (env *environment) connect(ctx context.Context) error {
 
 // close stops the replicas and the nodes. It is idempotent.
 func (env *environment) close() error {
-	env.stopReplicas(time.Second)
+	env.group.Kill()
 	return env.cluster.Close()
 }

@@ -96,11 +96,7 @@ func onOwnProxies(count int, do func(*proxy) error) func(*environment, int) erro
 }
 
 func sendSignal(sig os.Signal) func(*environment, int) error {
-	return func(env *environment, i int) error {
-		env.mu.Lock()
-		defer env.mu.Unlock()
-		return env.processes[i].cmd.Process.Signal(sig)
-	}
+	return func(env *environment, i int) error { return env.processes[i].Signal(sig) }
 }
 
 // stepNodeClock steps the clock of node i.
@@ -179,9 +175,7 @@ func (env *environment) inject(ctx context.Context, ft faultType, from time.Time
 	}
 	if ft.target != targetNodes {
 		index = env.random.IntN(replicas)
-		env.mu.Lock()
-		f.replica, f.process = index, env.processes[index].name
-		env.mu.Unlock()
+		f.replica, f.process = index, env.processes[index].Name
 	}
 	f.from = time.Now()
 	if err := ft.begin(env, index); err != nil {

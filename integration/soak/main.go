@@ -18,6 +18,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -103,8 +104,8 @@ func soak(ctx context.Context, duration time.Duration, seed uint64, svg string) 
 		return err
 	}
 	<-watched
-	env.stopReplicas(10 * time.Second)
-	return errors.Join(env.report(from, until, seed, svg), env.close())
+	err = cmp.Or(env.stopReplicas(), env.group.Err())
+	return errors.Join(err, env.report(from, until, seed, svg), env.close())
 }
 
 // settle gives the replicas time to catch up and to report missed ticks. It returns as soon as
@@ -124,13 +125,12 @@ func (env *environment) settle(ctx context.Context, from, until time.Time) error
 func (env *environment) results(from, until time.Time) []jobResult {
 	env.mu.Lock()
 	defer env.mu.Unlock()
-	return checkJobs(from, until, env.records, env.faults, env.stalls)
+	return checkJobs(from, until, env.group.Events(nil), env.faults, env.stalls)
 }
 
 // report prints the results and draws the timeline. The replicas must have exited.
 func (env *environment) report(from, until time.Time, seed uint64, svg string) error {
 	results, violations := env.results(from, until), 0
-	results[0].violations = append(results[0].violations, env.setupErrors...)
 	for _, res := range results {
 		res.print(os.Stdout, env.faults)
 		violations += len(res.violations)
@@ -154,7 +154,7 @@ func (env *environment) printProgress(ctx context.Context, from, until time.Time
 		}
 		runs, last := 0, "no replica"
 		env.mu.Lock()
-		for _, r := range env.records {
+		for _, r := range env.group.Events(nil) {
 			if r.Kind == kindRun && !time.UnixMilli(r.At).Before(from) {
 				runs, last = runs+1, r.Replica
 			}

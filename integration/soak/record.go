@@ -50,6 +50,8 @@ type record struct {
 	Late    bool     // kindRun: it is a catch-up run
 	Earlier int      // kindMissed: the number of earlier ticks that the report includes
 
+	Ahead time.Duration // kindClock: the requested offset
+
 	receivedAt  time.Time // by the machine's clock
 	silentNodes []int     // Silent, as node indexes
 }

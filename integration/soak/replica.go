@@ -87,7 +87,7 @@ func (rec *recorder) write(r record) {
 func (rec *recorder) setClock(ahead time.Duration) error {
 	err := setClock(ahead)
 	if err == nil {
-		rec.write(record{Kind: kindClock})
+		rec.write(record{Kind: kindClock, Ahead: ahead})
 	}
 	return err
 }

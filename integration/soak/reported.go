@@ -3,6 +3,8 @@ package main
 import (
 	"slices"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 )
 
 // reportWindow is how long after a tick a fault can still prevent its report.
@@ -17,80 +19,44 @@ type candidate struct {
 	at       time.Time
 	required bool   // it must be reported
 	excuse   string // why a required report may still be absent; empty if there is no excuse
-	onlyAs   string // asMissed or asLost; empty allows both
-}
-
-// A reportSlot stands for one tick in a call of Observer.Missed. A call names its newest tick and
-// only counts the earlier ones, so the checker must work out which ticks those are.
-type reportSlot struct {
-	record
-	named     bool
-	candidate *candidate // nil until one is matched
-}
-
-func (slot *reportSlot) fits(c *candidate) bool {
-	before := time.UnixMilli(slot.At).Sub(c.at)
-	return (c.onlyAs == "" || c.onlyAs == slot.Why) && slot.named == (before == 0) &&
-		before >= 0 && before < retention
-}
-
-// match assigns a slot to a candidate, as one step of a bipartite matching. It may move other
-// candidates to other slots, but never leaves one of them without a slot.
-func match(c *candidate, slots []*reportSlot, tried map[*reportSlot]bool) bool {
-	for _, slot := range slots {
-		if tried[slot] || !slot.fits(c) {
-			continue
-		}
-		if tried[slot] = true; slot.candidate == nil || match(slot.candidate, slots, tried) {
-			slot.candidate = c
-			return true
-		}
-	}
-	return false
-}
-
-// reportSlots returns a slot for each tick that the job's reports name or count.
-func (res *jobResult) reportSlots() (slots []*reportSlot) {
-	for _, r := range res.reports {
-		for i := range 1 + r.Earlier {
-			slots = append(slots, &reportSlot{record: r, named: i == 0})
-		}
-	}
-	return slots
+	started  bool   // it can only be reported as lost
 }
 
 // checkReports checks that a tick is reported exactly once if it did not run or its replica was
 // killed during the run, and not otherwise. It counts the exceptions that docs/guarantees.md
 // allows.
 func (res *jobResult) checkReports(from, until time.Time, faults []fault) {
-	slots := res.reportSlots()
+	var reports ticktest.Reports
+	for _, r := range res.reports {
+		at := time.UnixMilli(r.At)
+		reports.Add(ticktest.Report{At: at, Earlier: r.Earlier, Since: at.Add(-retention),
+			Lost: r.Why == asLost, Replica: r.Replica})
+	}
 	candidates := res.candidates(from, until, faults)
 	for _, c := range candidates {
-		switch reported := match(c, slots, map[*reportSlot]bool{}); {
+		switch reported := reports.Cover(c.at, c.started); {
 		case reported || !c.required:
 		case c.excuse == "":
-			res.violation("%s has no finished run, and was not reported", clockTime(c.at))
+			res.violations.Errorf("%s has no finished run, and was not reported", clockTime(c.at))
 		default:
 			res.unreported = append(res.unreported, clockTime(c.at)+": "+c.excuse)
 		}
 	}
 	for _, c := range candidates {
-		again := &candidate{at: c.at, onlyAs: asLost}
-		if majorityLostData(c.at, retention, faults) &&
-			match(again, slots, map[*reportSlot]bool{}) {
+		if majorityLostData(c.at, retention, faults) && reports.Cover(c.at, true) {
 			res.reportedAgain++
 		}
 	}
-	for _, slot := range slots {
+	reports.NoSurplus(&res.violations, res.job)
+	for at, r := range reports.Covered {
 		switch {
-		case slot.candidate == nil:
-			res.violation("%s reported %s and %d earlier as %s: one ran or was already reported",
-				slot.Replica, clockTime(time.UnixMilli(slot.At)), slot.Earlier, slot.Why)
-		case slot.Job == catchUpJob && slot.Why == asMissed:
-			res.violation("%s was reported as missed, and not caught up",
-				clockTime(slot.candidate.at))
-		case !slot.candidate.at.Before(from) && slot.candidate.at.Before(until):
-			res.reported[slot.candidate.at.UnixMilli()] = slot.Why
+		case res.job == catchUpJob && !r.Lost:
+			res.violations.Errorf("%s was reported as missed, and not caught up", clockTime(at))
+		case at.Before(from) || !at.Before(until):
+		case r.Lost:
+			res.reported[at.UnixMilli()] = asLost
+		default:
+			res.reported[at.UnixMilli()] = asMissed
 		}
 	}
 }
@@ -131,7 +97,7 @@ func (res *jobResult) candidateAt(at time.Time, faults []fault) *candidate {
 			c.required = c.required || f.kills() && !res.done[ms]
 		}
 	}
-	if c.onlyAs = asLost; affected {
+	if c.started = true; affected {
 		return c
 	}
 	return nil

@@ -44,7 +44,7 @@ func TestEachMissedTickMustBeReportedOnce(t *testing.T) {
 		"too many earlier": {reports: []record{report(2, 2, asMissed)}, want: surplus},
 		"one that ran": {reports: []record{both, report(3, 0, asLost)},
 			want: surplus},
-		"not caught up": {reports: []record{one, catching}, want: "not caught up"},
+		"not caught up": {reports: []record{catching, report(2, 0, asLost)}, want: "not caught up"},
 		"a killed run": {reports: []record{both, report(4, 0, asLost)},
 			fault: kill},
 		"a killed run, not reported": {reports: []record{both}, fault: kill, want: silence},
@@ -60,6 +60,7 @@ func TestEachMissedTickMustBeReportedOnce(t *testing.T) {
 			want: silence},
 	} {
 		res := checkTicks(noon, noon, slices.Concat(runs, c.reports), nil, nil)
+		res.job = c.reports[0].Job
 		res.checkReports(noon, after(6), []fault{c.fault})
 		if len(res.violations) != min(len(c.want), 1) ||
 			!strings.Contains(strings.Join(res.violations, ""), c.want) {
