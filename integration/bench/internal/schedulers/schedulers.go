@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/integration/internal/sleep"
+	"github.com/quorumlock/quorumlock/internal/testing/replicaproc"
 )
 
 const (
@@ -95,7 +96,8 @@ func newServices(program string, now time.Time) (all []*service) {
 	for _, f := range faults {
 		for _, s := range compared {
 			if s.measures(f) {
-				all = append(all, &service{scheduler: s, fault: f, program: program})
+				all = append(all, &service{scheduler: s, fault: f, program: program,
+					group: replicaproc.Group[event]{Decode: decode}})
 			}
 		}
 	}
@@ -157,7 +159,7 @@ func Measure(ctx context.Context, progress func(string, ...any)) (r Result, err 
 	})
 	awaitReports(ctx, services, faultFrom)
 	each(services, func(s *service) error {
-		return errors.Join(s.crashed(), s.recordStored(ctx))
+		return errors.Join(s.group.Err(), s.recordStored(ctx))
 	})
 	for _, s := range services {
 		if s.database != nil && s.err == nil && r.postgresVersion == "" {
@@ -166,7 +168,19 @@ func Measure(ctx context.Context, progress func(string, ...any)) (r Result, err 
 		}
 	}
 	r.rows = tallyRows(services, quietFrom, faultFrom)
-	return r, ctx.Err()
+	return r, errors.Join(ctx.Err(), checkOnce(services, quietFrom))
+}
+
+// checkOnce returns an error for each service in which quorumlock ran a tick twice. For another
+// library, that is only a result.
+func checkOnce(services []*service, from int64) (err error) {
+	for _, s := range services {
+		ours := s.scheduler.library == quorumlock || s.scheduler.library == once
+		if n := count(s.recorded(), from, quietTicks+1+faultTicks).Twice; n > 0 && ours && s.err == nil {
+			err = errors.Join(err, fmt.Errorf("%s, %s: %d ticks ran twice", s.scheduler.name, s.fault, n))
+		}
+	}
+	return err
 }
 
 // build compiles benchreplica, and returns the versions of its modules.

@@ -46,6 +46,17 @@ func TestTicksAreCountedByOutcome(t *testing.T) {
 	}
 }
 
+func TestARepeatedTickOfQuorumlockIsAnError(t *testing.T) {
+	t.Parallel()
+	for library, want := range map[string]bool{quorumlock: true, once: true, gocron: false} {
+		s := &service{scheduler: scheduler{library: library},
+			stored: []event{{kind: started, tick: 10}, {kind: started, tick: 10}}}
+		if err := checkOnce([]*service{s}, 10); (err != nil) != want {
+			t.Errorf("%s: got %v, want an error: %v", library, err, want)
+		}
+	}
+}
+
 func TestNoServiceIsDueWhileAnotherStartsOrEndsARun(t *testing.T) {
 	t.Parallel()
 	services := slices.DeleteFunc(newServices("", time.Unix(1000, 5)), (*service).isDBOS)
@@ -66,7 +77,7 @@ func TestRowsThatWereNotMeasuredSaySo(t *testing.T) {
 	t.Parallel()
 	services := newServices("", time.Unix(1000, 0))
 	for _, s := range services {
-		s.events = []event{{kind: started, tick: 1000, value: 25e5}, {kind: ended, tick: 1000}}
+		s.stored = []event{{kind: started, tick: 1000, value: 25e5}, {kind: ended, tick: 1000}}
 		if s.scheduler.library == river {
 			s.err = postgres.ErrNotInstalled
 		}

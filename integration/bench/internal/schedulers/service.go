@@ -1,13 +1,10 @@
 package schedulers
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os/exec"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,6 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/integration/internal/postgres"
 	"github.com/quorumlock/quorumlock/integration/internal/sleep"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/internal/testing/replicaproc"
 )
 
 // A service is three replicas of one scheduler with their own store. It suffers one fault.
@@ -29,23 +27,15 @@ type service struct {
 
 	nodes    redisproc.Nodes
 	database *postgres.Server // nil if the scheduler needs none
-	replicas []*replica       // all that were started, oldest first
-
-	mu     sync.Mutex // guards events
-	events []event
+	group    replicaproc.Group[event]
+	stored   []event // from the database
 }
 
-// A replica is one process of benchreplica.
-type replica struct {
-	cmd    *exec.Cmd
-	input  io.Closer     // closing it shuts the replica down
-	exited chan struct{} // closed when the process has exited and all its events are recorded
-	stderr strings.Builder
-}
-
-func (r *replica) kill() {
-	_ = r.cmd.Process.Kill() // fails only if the process has exited
-	<-r.exited
+// decode reads a line of benchreplica.
+func decode(from *replicaproc.Replica, line []byte) (event, error) {
+	e := event{replica: from}
+	_, err := fmt.Sscan(string(line), &e.kind, &e.tick, &e.value)
+	return e, err
 }
 
 func (s *service) isDBOS() bool { return s.scheduler.library == dbos }
@@ -79,73 +69,24 @@ func (s *service) addReplica(ctx context.Context) (err error) {
 	if s.database != nil {
 		env = append(env, "QUORUMLOCK_BENCH_POSTGRES="+s.database.URL())
 	}
-	r := &replica{exited: make(chan struct{}), cmd: exec.Command(s.program, s.scheduler.library,
-		s.first.Format(time.RFC3339Nano), runTime.String())}
-	r.cmd.Env, r.cmd.Stderr = env, &r.stderr
-	if r.input, err = r.cmd.StdinPipe(); err != nil {
-		return err
-	}
-	output, err := r.cmd.StdoutPipe()
+	cmd := exec.Command(s.program, s.scheduler.library, s.first.Format(time.RFC3339Nano),
+		runTime.String())
+	cmd.Env = env
+	r, err := s.group.Start("a replica", cmd)
 	if err != nil {
 		return err
 	}
-	if err := r.cmd.Start(); err != nil {
-		return err
-	}
-	s.replicas = append(s.replicas, r)
-	go func() { // ends with the process
-		defer close(r.exited)
-		for lines := bufio.NewScanner(output); lines.Scan(); {
-			e := event{replica: r}
-			if _, err := fmt.Sscan(lines.Text(), &e.kind, &e.tick, &e.value); err == nil {
-				s.record(e)
-			}
-		}
-		_ = r.cmd.Wait() // see crashed
-	}()
 	_, err = s.await(ctx, func(e event) bool { return e.kind == ready && e.replica == r })
 	return err
 }
 
-func (s *service) record(e event) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.events = append(s.events, e)
-}
-
-// recorded returns the events so far. The caller must not change them.
-func (s *service) recorded() []event {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.events
-}
+// recorded returns the events so far.
+func (s *service) recorded() []event { return append(s.group.Events(nil), s.stored...) }
 
 // await waits for an event that matches, and returns its replica.
-func (s *service) await(ctx context.Context, match func(event) bool) (*replica, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	for ctx.Err() == nil && s.crashed() == nil {
-		events := s.recorded()
-		if i := slices.IndexFunc(events, match); i >= 0 {
-			return events[i].replica, nil
-		}
-		sleep.For(ctx, 10*time.Millisecond)
-	}
-	return nil, fmt.Errorf("waiting for a replica: %w", errors.Join(ctx.Err(), s.crashed()))
-}
-
-// crashed returns an error if a replica has failed by itself.
-func (s *service) crashed() error {
-	for _, r := range s.replicas {
-		select {
-		case <-r.exited:
-			if r.cmd.ProcessState.ExitCode() > 0 {
-				return fmt.Errorf("a replica failed: %s", strings.TrimSpace(r.stderr.String()))
-			}
-		default:
-		}
-	}
-	return nil
+func (s *service) await(ctx context.Context, match func(event) bool) (*replicaproc.Replica, error) {
+	e, err := s.group.Await(ctx, patience, match)
+	return e.replica, err
 }
 
 // inject causes the service's fault. from is the first tick that is counted.
@@ -160,9 +101,7 @@ func (s *service) inject(ctx context.Context, from int64) error {
 	case redisWiped:
 		return s.wipe(ctx, from)
 	case replicasDown:
-		for _, r := range s.replicas {
-			r.kill()
-		}
+		s.group.Kill()
 		sleep.For(ctx, outage)
 		return s.addReplicas(ctx)
 	default:
@@ -172,7 +111,7 @@ func (s *service) inject(ctx context.Context, from int64) error {
 
 // killReplica kills a replica and starts a replacement, as a supervisor would.
 func (s *service) killReplica(ctx context.Context, from int64) (err error) {
-	var leader *replica
+	var leader *replicaproc.Replica
 	if s.scheduler.library == river {
 		leader, err = s.await(ctx, func(e event) bool { return e.kind == lead && e.tick >= from })
 	}
@@ -187,8 +126,7 @@ func (s *service) killReplica(ctx context.Context, from int64) (err error) {
 		return err
 	}
 	sleep.For(ctx, wait)
-	victim.kill()
-	return s.addReplica(ctx)
+	return errors.Join(victim.Kill(), s.addReplica(ctx))
 }
 
 // wipe flushes all nodes during a run.
@@ -202,19 +140,12 @@ func (s *service) wipe(ctx context.Context, from int64) error {
 
 // deploy replaces each replica: it starts a new one, and then shuts the old one down.
 func (s *service) deploy(ctx context.Context) error {
-	for _, old := range s.replicas[:replicas] {
+	for _, old := range s.group.Replicas() {
 		if err := s.addReplica(ctx); err != nil {
 			return err
 		}
-		if err := old.input.Close(); err != nil {
+		if err := old.Stop(patience); err != nil {
 			return err
-		}
-		select {
-		case <-old.exited:
-		case <-time.After(patience):
-			return errors.New("a replica did not shut down")
-		case <-ctx.Done():
-			return ctx.Err()
 		}
 		sleep.For(ctx, deployPause)
 	}
@@ -268,16 +199,14 @@ func (s *service) recordRows(ctx context.Context, kind, query string) error {
 		if err != nil {
 			return err
 		}
-		s.record(event{kind: kind, tick: tick})
+		s.stored = append(s.stored, event{kind: kind, tick: tick})
 	}
 	return err
 }
 
 // close ends all processes and removes their files.
 func (s *service) close() error {
-	for _, r := range s.replicas {
-		r.kill()
-	}
+	s.group.Kill()
 	if s.database != nil {
 		return errors.Join(s.database.Close(), s.nodes.Close())
 	}

@@ -2,8 +2,10 @@ package schedulers
 
 import (
 	"cmp"
-	"slices"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/replicaproc"
+	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 )
 
 // An event is one line of a replica's output, or a tick in the database.
@@ -11,7 +13,7 @@ type event struct {
 	kind    string
 	tick    int64 // the scheduled time, in Unix seconds
 	value   int64
-	replica *replica
+	replica *replicaproc.Replica
 }
 
 // The kinds of events.
@@ -38,11 +40,14 @@ type Tally struct {
 
 // count tallies the given number of ticks, starting at the tick from.
 func count(events []event, from int64, ticks int) Tally {
-	seen := map[string]map[int64]int{
-		lead: {}, started: {}, ended: {}, reported: {}, retained: {}, committed: {},
-	}
+	seen := map[string]map[int64]int{started: {}, ended: {}, retained: {}, committed: {}}
 	t, end := Tally{Ticks: ticks}, from+int64(ticks)
+	reports, last := new(ticktest.Reports), end-1
 	for _, e := range events {
+		if e.kind == reported {
+			reports.Add(ticktest.Report{At: time.Unix(e.tick, 0), Earlier: int(e.value)})
+			last = max(last, e.tick)
+		}
 		if seen[e.kind] == nil {
 			continue
 		}
@@ -54,24 +59,25 @@ func count(events []event, from int64, ticks int) Tally {
 	lost := func(tick int64) bool {
 		return seen[ended][tick]+seen[committed][tick]+seen[retained][tick] == 0
 	}
-	// A report can also count earlier ticks. It covers the nearest that have no other report.
-	byTick := func(a, b event) int { return cmp.Compare(a.tick, b.tick) }
-	for _, e := range slices.SortedFunc(slices.Values(events), byTick) {
-		for tick := e.tick - 1; e.kind == reported && e.value > 0 && tick >= from; tick-- {
-			if lost(tick) && seen[reported][tick] == 0 {
-				seen[reported][tick]++
-				e.value--
-			}
+	var runs ticktest.Record
+	for tick := last; tick >= from; tick-- { // a report covers the nearest ticks
+		at := time.Unix(tick, 0)
+		silent := lost(tick) && !reports.Cover(at, false)
+		if tick >= end {
+			continue
 		}
-	}
-	for tick := from; tick < end; tick++ {
-		runs := cmp.Or(seen[committed][tick], seen[started][tick])
-		t.Twice += oneIf(runs > 1)
-		t.RolledBack += seen[started][tick] - runs
+		counted := cmp.Or(seen[committed][tick], seen[started][tick])
+		for range counted {
+			runs.Add(ticktest.Run{At: at})
+		}
+		t.RolledBack += seen[started][tick] - counted
 		t.Lost += oneIf(lost(tick))
-		t.Silent += oneIf(lost(tick) && seen[reported][tick] == 0)
+		t.Silent += oneIf(silent)
 		t.Retained += oneIf(seen[retained][tick] > 0)
 	}
+	var twice ticktest.Faults
+	runs.Once(&twice)
+	t.Twice = len(twice)
 	return t
 }
 
