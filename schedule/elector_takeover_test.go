@@ -376,3 +376,42 @@ func TestWhatEndsAStandbysWait(t *testing.T) {
 		})
 	}
 }
+
+func TestAShutdownDuringAWaitNamesTheTick(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		replicas int
+		second   string
+	}{
+		"the only replica is cut off": {1, "05"},
+		"the leader is cut off":       {2, "00"},
+	} {
+		inElection(t, name, func(e *election) {
+			e.crontab("CRON_TZ=UTC " + c.second + " 1 0 * * *")
+			leader := e.join()
+			last, cutAt := leader, 45*time.Second
+			if c.replicas > 1 {
+				last, cutAt = e.join(), 59900*time.Millisecond // its lease outlasts the wait
+			}
+			e.sleepUntil(cutAt)
+			e.cut(leader)
+			e.sleepUntil(66 * time.Second)
+			e.ok(errors.Join(last.StopJobs(), last.Close()))
+			e.want(0, `tick may not have run" name=cron since=2000-01-01T00:01:`+c.second)
+		})
+	}
+}
+
+func TestManyTermsBetweenTwoTicksCostNone(t *testing.T) {
+	t.Parallel()
+	inElection(t, "on the only replica", func(e *election) {
+		only := e.join()
+		e.sleepUntil(61 * time.Second)
+		for range 20 {
+			e.ok(only.Resign(e.Context()))
+			time.Sleep(2 * time.Second)
+		}
+		e.sleepUntil(170 * time.Second)
+		e.want(2, "")
+	})
+}

@@ -155,7 +155,13 @@ func (t *Tracker) judge(c *Call, final bool) (closed bool, reason error) {
 	case !marked && !expired && !final:
 		return false, nil
 	case !marked && !expired && c.term == "": // the Elector closes during a standby's wait
-		if j.onSecond && j.matched && !j.unmatched && t.now.Since(c.due) > t.guard {
+		// A daily job may have had no tick to match, but a DurationJob is rarely due on the minute.
+		onMinute := c.due.Wall%time.Minute < time.Second/4
+		switch {
+		case t.now.Since(c.due) <= t.guard:
+		case !sameLeader && j.hasCommonTicks():
+			reason = errChanged
+		case j.onSecond && (j.matched || onMinute) && !j.unmatched:
 			reason = errIdle
 		}
 	case !sameLeader:

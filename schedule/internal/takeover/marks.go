@@ -9,7 +9,7 @@ const (
 	// maxLead is how long a leader skips the ticks that a predecessor with a fast clock has run.
 	// A clock that was a year ahead must not stop the jobs for a year.
 	maxLead = 10 * time.Second
-	// maxOwnTerms is how many of its terms a replica recognizes in marks. An older mark of its own
+	// maxOwnTerms is how many of its terms a replica recognizes in marks. Any other mark of its own
 	// counts as another replica's, which is safe.
 	maxOwnTerms = 8
 )
@@ -34,7 +34,7 @@ func (n Node) lastTick() time.Duration {
 type marks struct {
 	Others
 	nodes     int
-	own       []string      // owner tokens of this replica's last terms
+	own       []string      // owner tokens of this replica's terms; the most recently seen is last
 	lead      time.Duration // of the last other leader's clock over the nodes' clocks
 	heldUntil time.Duration // no other replica has led between this one's last proof and this time
 }
@@ -46,7 +46,10 @@ func (m *marks) quorum() int { return m.nodes/2 + 1 }
 // each earlier mark unless it has lost data. A standby's term is empty. Its bounds only end waits.
 func (m *marks) learn(seen []Node, term string, now time.Duration) (proven bool) {
 	for _, n := range seen {
-		if n.Mark != 0 && !slices.Contains(m.own, n.By) && n.lastTick() >= m.Marked {
+		if i := slices.Index(m.own, n.By); i >= 0 {
+			// A rare job's mark outlasts many terms, so the terms without a mark are dropped first.
+			m.own = append(slices.Delete(m.own, i, i+1), n.By)
+		} else if n.Mark != 0 && n.lastTick() >= m.Marked {
 			m.Marked, m.lead = n.lastTick(), max(n.Asked-n.Mark, 0)
 		}
 	}
