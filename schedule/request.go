@@ -178,6 +178,11 @@ func (a *action) request(ctx context.Context, req script.Control) (Tick, error) 
 			answer, err = a.awaitAnswer(ctx, req, began.Add(ttl))
 		}
 	}
+	return requestResult(tick, answer, err)
+}
+
+// requestResult turns the results of awaitAnswer into those of Trigger or Rerun.
+func requestResult(tick Tick, answer ledger.Answer, err error) (Tick, error) {
 	if errors.Is(err, ErrTickTaken) {
 		return Tick{}, err
 	}

@@ -38,6 +38,7 @@ func (j *job) refusesBulkRerun(req script.Control) bool {
 // triggerOnce implements bridge.TriggerOnce.
 func triggerOnce(ctx context.Context, client any, job, key string) (time.Time, error) {
 	var tick Tick
+	maxTTL := withinDeadline(ctx, requestTTL) + time.Second // of an earlier call, with a margin
 	err := act(ctx, client.(*redlock.Client), "trigger", job, func(a *action) error {
 		nodes, errs, err := a.Engine.Jobs().ReadControls(ctx)
 		if err := a.ReadError(a.op, job, errs, err); err != nil {
@@ -45,8 +46,8 @@ func triggerOnce(ctx context.Context, client any, job, key string) (time.Time, e
 		}
 		for _, req := range nodes.Newest() {
 			if req.Kind == script.ControlRun && req.Job == job && req.Reason == key {
-				tick.At = time.UnixMilli(req.At).UTC()
-				return nil
+				tick, err = a.follow(ctx, req, maxTTL)
+				return err
 			}
 		}
 		req := claim.NewManualRequest(job, a.now)
@@ -55,4 +56,14 @@ func triggerOnce(ctx context.Context, client any, job, key string) (time.Time, e
 		return err
 	})
 	return tick.At, err
+}
+
+// follow waits for the answer to another caller's request for a manual run. That caller may still
+// extend the request, up to maxTTL after its time.
+func (a *action) follow(
+	ctx context.Context, req script.Control, maxTTL time.Duration,
+) (Tick, error) {
+	req.Expires = max(req.Expires, req.At+maxTTL.Milliseconds())
+	answer, err := a.awaitAnswer(ctx, req, time.Now().Add(maxTTL))
+	return requestResult(Tick{At: time.UnixMilli(req.At).UTC()}, answer, err)
 }

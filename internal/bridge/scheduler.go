@@ -19,7 +19,8 @@ var RerunUnchanged func(
 ) (mayStart bool, err error)
 
 // TriggerOnce is like schedule.Trigger, and returns Tick.At. While the nodes have a request with
-// the same key, it returns the time of that request, and starts no further run.
+// the same key, it waits for the answer to that request, and starts no further run. All calls with
+// one key must have the same timeout.
 var TriggerOnce func(ctx context.Context, client any, job, key string) (time.Time, error)
 
 // StoredSchedule returns the schedule that a job's history describes.

@@ -75,10 +75,14 @@ type tickKey struct {
 
 func keyOf(t bulk.Tick) tickKey { return tickKey{t.Job, t.At.UnixMilli()} }
 
+// record stores a result, unless the account has that of a later run. A repeated confirmation can
+// select ticks from histories that were read before their reruns.
 func (a *account) record(r bulk.Result) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.results[keyOf(r.Tick)], a.updated = r, time.Now()
+	if key := keyOf(r.Tick); r.Token >= a.results[key].Token {
+		a.results[key], a.updated = r, time.Now()
+	}
 }
 
 // update takes over the successful reruns that the histories show, whoever requested them. It

@@ -417,3 +417,52 @@ func TestOneConfirmationStartsOneManualRun(t *testing.T) {
 		send(f, a.controls(), "POST", "/?job=mail", "do=run&key="+strings.Repeat("k", 65)).is(400)
 	})
 }
+
+func TestARepeatedConfirmationDoesNotSucceedWithoutARun(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		var runs atomic.Int64
+		startWorker := func(name string) *replica {
+			r := f.replica(name)
+			r.add("mail", nightly, func(context.Context, schedule.Tick) error { runs.Add(1); return nil })
+			r.Start()
+			return r
+		}
+		old, a, b := startWorker("worker-1"), f.replica("web-1"), f.replica("web-2")
+		click := func(r *replica) result {
+			return send(f, r.controls(), "POST", "/?job=mail", "do=run&key=k")
+		}
+		f.until("00:01:00")
+		old.stop()
+		go click(a)
+		time.Sleep(200 * time.Millisecond)
+		if got := click(b); got.Code != 503 {
+			f.Errorf("got status %d although no replica has the job, want 503", got.Code)
+		}
+		f.until("00:02:00")
+		startWorker("worker-2")
+		f.until("00:03:00")
+		click(b).is(303)
+		if time.Sleep(time.Second); runs.Load() != 1 {
+			f.Errorf("got %d runs, want 1", runs.Load())
+		}
+	})
+}
+
+func TestADoubleClickKeepsTheResultsOfQuickReruns(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		const tab = "*/2 * * * *"
+		a, _ := f.longOutage(time.Minute, func(_ context.Context, t schedule.Tick) error {
+			if t.Rerun {
+				return errTimeout
+			}
+			return nil
+		}, tab, tab, tab)
+		page := a.controls()
+		address := firstIncident(f, page)
+		send(f, page, "POST", address, "do=rerun").is(303)
+		time.Sleep(500 * time.Millisecond) // the reruns have ended, but the page has not read that
+		send(f, page, "POST", address, "do=rerun").is(303)
+		f.until(allPruned)
+		get(f, page, address).says("Reruns: 3 failed.")
+	})
+}
