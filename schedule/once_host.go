@@ -2,10 +2,12 @@ package schedule
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/once"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // A onceHost implements once.Host for a job of a Scheduler.
@@ -36,6 +38,12 @@ func (h onceHost) Start(
 		return nil, err
 	}
 	return h.d.startLate(j, g), nil
+}
+
+func (h onceHost) HasJob(match func(spec.Bounds, time.Time) bool) bool {
+	return slices.ContainsFunc(h.d.jobs.allJobs(), func(j *job) bool {
+		return match(j.spec.Bounds, j.since())
+	})
 }
 
 // inTransaction wraps a job's function, so that each call moves the job's checkpoint.

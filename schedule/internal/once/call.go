@@ -77,10 +77,11 @@ func (j *Job) call(ctx context.Context, r Run) (called bool, stored Checkpoint, 
 // commit makes one transaction for a run, and reports whether r.Work was called.
 func (j *Job) commit(ctx context.Context, from Checkpoint, r Run) (called bool, err error) {
 	p := j.plan()
-	if err := p.refusal(from, r); err != nil {
+	previous, err := j.admit(p, from, r)
+	if err != nil {
 		return false, err
 	}
-	to, previous := p.keepBackfill(from, p.through(r.At), j.now()), p.previous(from)
+	to := p.keepBackfill(from, p.through(r.At), j.now())
 	called, err = transact(ctx, j.driver.config.Store, j.name, from, to,
 		func(ctx context.Context) error {
 			j.logDrop(p, from, previous)
@@ -100,27 +101,32 @@ func (j *Job) CheckRequest(ctx context.Context, at time.Time, manual bool) error
 	_, _ = j.load(ctx)
 	c, _ := j.checkpoint()
 	j.alarm.ring() // the load may have moved the copy
-	return j.plan().refusal(c, Run{At: at, Manual: manual})
+	_, err := j.admit(j.plan(), c, Run{At: at, Manual: manual})
+	return err
 }
 
-// refusal returns why a run may not move the checkpoint, or nil.
-func (p plan) refusal(c Checkpoint, r Run) error {
+// admit returns where the period of a run starts, or why the run may not move the checkpoint.
+func (j *Job) admit(p plan, c Checkpoint, r Run) (previous time.Time, err error) {
+	previous, hasJob := p.previous(c), j.config.Host.HasJob
+	if r.Manual && !r.At.After(previous) && !p.dropsTicks(c) && !hasJob(p.isOldName) {
+		previous = p.ended(c) // the time before WithStartAt belongs to no other job
+	}
 	switch oldest, allowed := p.oldest(c), p.allows(c, r.At, r.Manual); {
 	case !allowed && oldest.After(r.At):
-		return errors.New("schedule: not run: the job's checkpoint has passed this tick")
+		err = errors.New("schedule: not run: the job's checkpoint has passed this tick")
 	case !allowed:
-		return fmt.Errorf("schedule: not run: the tick at %s must first commit, or be given up",
+		err = fmt.Errorf("schedule: not run: the tick at %s must first commit, or be given up",
 			oldest.Format(claim.TimeLayout))
-	case r.Manual && !r.At.After(p.previous(c)):
-		return fmt.Errorf("schedule: not run: by Since or WithStartAt, the next period starts at %s",
-			p.previous(c).Format(claim.TimeLayout))
-	case r.Manual && p.leavesRest(c.Done):
-		return errors.New("schedule: not run: WithStopAt is a scheduled time, so the last period may" +
-			" belong to a renamed job; to run it here, set WithStopAt a second later")
+	case r.Manual && !r.At.After(previous):
+		err = fmt.Errorf("schedule: not run: by Since or WithStartAt, the next period starts at %s",
+			previous.Format(claim.TimeLayout))
+	case r.Manual && p.leavesRest(c.Done) && hasJob(p.isNewName):
+		err = errors.New("schedule: not run: another job starts at WithStopAt, as in a rename, and" +
+			" covers this period; if it is unrelated, set WithStopAt a second later")
 	case r.Manual && p.isMark(r.At):
-		return errors.New("schedule: not run: a tick is only a millisecond earlier; try again")
+		err = errors.New("schedule: not run: a tick is only a millisecond earlier; try again")
 	}
-	return nil
+	return previous, err
 }
 
 // logDrop logs what Since or WithStartAt gives up before a period. That precedes the commit, which
@@ -128,9 +134,13 @@ func (p plan) refusal(c Checkpoint, r Run) error {
 func (j *Job) logDrop(p plan, c Checkpoint, previous time.Time) {
 	switch ended := p.ended(c); {
 	case p.dropsTicks(c) && (previous.After(ended) || !p.isBackfilling(c)):
-		j.warn("schedule: owed ticks before the row's Since or WithStartAt were dropped;"+
-			" backfill them if they are needed", "first", c.Next, "from", ended, "through", previous)
+		j.warnOfDrop(c.Next, ended, previous)
 	case previous.After(ended):
 		j.logGap("WithStartAt", ended, previous)
 	}
+}
+
+func (j *Job) warnOfDrop(first, from, through time.Time) {
+	j.warn("schedule: owed ticks before the row's Since or WithStartAt were dropped;"+
+		" backfill them if they are needed", "first", first, "from", from, "through", through)
 }

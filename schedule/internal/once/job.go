@@ -24,6 +24,8 @@ type Host interface {
 	) (done <-chan error, err error)
 	// Retire is called an hour after the last tick of a schedule, or after a row's WithStopAt.
 	Retire()
+	// HasJob reports whether match accepts any job of the Scheduler.
+	HasJob(match func(bounds spec.Bounds, since time.Time) bool) bool
 }
 
 // JobConfig describes a job.

@@ -148,6 +148,9 @@ func (l *loop) rest(ctx context.Context, f facts, next time.Time) time.Time {
 		end = later(end, f.plan.stop())
 	}
 	if !next.Before(gocronx.Never) && f.now.Sub(end) > retireDelay {
+		if p, c := f.plan, f.checkpoint; !p.enabledAt(c).IsZero() { // no run follows to log this
+			l.warnOfDrop(c.Next, p.ended(c), p.floor(f.now))
+		}
 		l.Stop()
 		l.config.Host.Retire()
 	}

@@ -430,3 +430,72 @@ func TestRenewedRowKeepsTheTicksThatItOwed(t *testing.T) {
 		s.wantPeriods("bill", "1-10 10-20 42-50")
 	})
 }
+
+func TestTriggerWorksAtTheBoundsOfAJobThatIsNotRenamed(t *testing.T) {
+	inBubble(t, func(s *service) {
+		until(1)
+		s.define(s.rows, "ends", every(10), nil, schedule.WithStopAt(minute(20)))
+		s.define(s.rows, "other customer", every(10), nil, schedule.WithStartAt(minute(20)))
+		s.define(s.added, "starts", every(10), nil, schedule.WithStartAt(minute(40)))
+		s.start(1)
+		until(15)
+		for _, job := range []string{"ends", "starts"} {
+			if _, err := schedule.Trigger(s.Context(), s.operator, job); err != nil {
+				s.Error(err)
+			}
+		}
+		until(41)
+		for _, job := range []string{"ends", "starts"} {
+			if got := s.callsOf(job); len(got) != 2 || !got[0].Previous.Before(got[0].At) ||
+				!got[1].Previous.Equal(got[0].At) {
+				s.Errorf("%s: got %v, want a tick and a manual run with adjacent periods", job, got)
+			}
+		}
+	})
+}
+
+func TestRenameOfARowCanBeUndone(t *testing.T) {
+	inBubble(t, func(s *service) {
+		put := func(since float64, opts ...schedule.JobOption) {
+			s.define(s.rows, "bill", every(10), nil, opts...)
+			s.editRow(func(row *schedule.Job) { row.Since = minute(since) })
+		}
+		put(1, schedule.WithStopAt(minute(20)))
+		s.start(2)
+		until(25)
+		put(20, schedule.WithStartAt(minute(30)))
+		s.must(schedule.Refresh(s.Context(), s.operator))
+		until(31)
+		s.wantPeriods("bill", "1-10 20-30")
+	})
+}
+
+func TestRenamedRowLeavesItsLastPeriodToTheNewName(t *testing.T) {
+	inBubble(t, func(s *service) {
+		until(1)
+		s.define(s.rows, "old", every(10), nil, schedule.WithStopAt(minute(20)))
+		s.define(s.rows, "bill", every(10), nil, schedule.WithStartAt(minute(20)))
+		s.editRow(func(row *schedule.Job) { row.Since = minute(10) })
+		s.start(1)
+		until(15)
+		_, _ = schedule.Trigger(s.Context(), s.operator, "old")
+		until(21)
+		s.wantPeriods("old", "1-10")
+		s.wantPeriods("bill", "10-20")
+	})
+}
+
+func TestRowThatEndsWarnsOfDroppedTicks(t *testing.T) {
+	inBubble(t, func(s *service) {
+		until(1)
+		s.define(s.rows, "bill", every(10), failsAt(20))
+		s.start(1)
+		until(35)
+		s.stop()
+		s.define(s.rows, "bill", every(10), nil, schedule.WithStopAt(minute(36)))
+		s.start(1)
+		until(120)
+		s.wantPeriods("bill", "1-10")
+		s.wantLog(1, `WARN.*dropped.* from=\S+00:10:00.000Z through=\S+00:30:00.000Z`)
+	})
+}

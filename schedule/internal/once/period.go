@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // This file computes where periods start. It is pure.
@@ -149,15 +150,14 @@ func (p plan) enabledAt(c Checkpoint) time.Time {
 // firstLapsed returns the first scheduled time that Since or WithStartAt leaves out when a job is
 // renewed after its last tick, or zero. A replica that saw the renewal knows more; see NewJob.
 func (p plan) firstLapsed(c Checkpoint, oldest time.Time) time.Time {
-	if c.Next.Before(gocronx.Never) || !oldest.Before(gocronx.Never) || p.former != nil ||
-		p.spec.IsOneTime() {
+	if c.Next.Before(gocronx.Never) || !oldest.Before(gocronx.Never) || p.spec.IsOneTime() {
 		return time.Time{}
 	}
 	first := plan{spec: p.spec.WithoutStart()}.after(c.Done)
-	if !first.Before(later(p.earliest(), p.spec.Bounds.StartAt)) {
-		return time.Time{}
+	if first.Before(p.spec.Bounds.StartAt) || p.former == nil && first.Before(p.earliest()) {
+		return first
 	}
-	return first
+	return time.Time{}
 }
 
 // stop returns the WithStopAt of a recurring job, or zero.
@@ -174,6 +174,16 @@ func (p plan) leavesRest(t time.Time) bool {
 	stop := p.stop()
 	p.spec.Bounds.StopAt = time.Time{}
 	return !stop.IsZero() && p.after(t).Equal(stop)
+}
+
+// isOldName reports whether another job stops where this one starts, as in a rename.
+func (p plan) isOldName(other spec.Bounds, _ time.Time) bool {
+	return other.StopAt.Equal(p.spec.Bounds.StartAt)
+}
+
+// isNewName reports whether another job starts where this one stops, and continues its periods.
+func (p plan) isNewName(other spec.Bounds, since time.Time) bool {
+	return other.StartAt.Equal(p.stop()) && (since.IsZero() || since.Equal(p.floor(p.stop())))
 }
 
 // dropsTicks reports whether Since or WithStartAt gives up a tick that the checkpoint owes.
