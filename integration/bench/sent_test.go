@@ -10,7 +10,7 @@ import (
 )
 
 // scriptCall matches redis.call and redis.pcall, and the aliases that the scripts use for them.
-var scriptCall = regexp.MustCompile(`\bp?call\(\s*['"](\w+)['"]`)
+var scriptCall = regexp.MustCompile(`\b(?:p?call|try)\(\s*['"](\w+)['"]`)
 
 // A node counts calls from scripts and from clients together, so a command that both use would be
 // miscounted. INFO in admit.lua is harmless: admission happens on first contact or after a fault,
@@ -27,7 +27,7 @@ func TestScriptsDoNotCallClientCommands(t *testing.T) {
 			t.Fatal(err)
 		}
 		found := scriptCall.FindAllStringSubmatch(string(text), -1)
-		if len(found) == 0 {
+		if len(found) == 0 && filepath.Base(file) != "pruned.lua" { // which only computes
 			t.Errorf("%s: found no calls, does it use another alias?", file)
 		}
 		for _, call := range found {
