@@ -29,7 +29,8 @@ func TestScreenshotsOfIncidents(t *testing.T) {
 	defer server.Close()
 	for _, shot := range []struct{ name, target, says string }{
 		{"healthy", "/evening/", "All 8 jobs are on time"},
-		{"index", "/morning/", "ticks at 03:00.\nToo few nodes voted"},
+		{"index", "/morning/", "7 ticks at 03:00. 1 tick is no longer recorded, and cannot be" +
+			" rerun.\nToo few nodes voted"},
 		{"day", "/morning/?view=day", "3 of 8 jobs need attention"},
 		{"index-paused", "/later/", "sync-crm was paused at 07:57"},
 		{"job-paused", "/later/?job=sync-crm", "Reason: the CRM is down"},
