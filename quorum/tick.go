@@ -54,10 +54,19 @@ func (a *attempt) readOf(
 }
 
 // needsAllAnswers reports whether a claim that won should wait for the remaining nodes. It has seen
-// a tick record, and their answers may settle whose tick it is.
+// a tick record, or a node that has pruned the tick, and their answers may settle whose tick it is.
 func (a *attempt) needsAllAnswers() bool {
 	records, pending := a.countRecords()
-	return records > 0 && pending > 0
+	return pending > 0 && (records > 0 || a.isPrunedSomewhere())
+}
+
+// isPrunedSomewhere reports whether a node has answered that it has pruned the claim's tick.
+func (a *attempt) isPrunedSomewhere() bool {
+	a.hold.mu.Lock()
+	defer a.hold.mu.Unlock()
+	return slices.ContainsFunc(a.tick.known, func(r vote.Read) bool {
+		return r.Answered && r.PrunedUpTo >= a.tick.at
+	})
 }
 
 // needsMoreRecords reports whether a claim that lost should wait for the remaining nodes. It has

@@ -466,3 +466,25 @@ func TestADoubleClickKeepsTheResultsOfQuickReruns(t *testing.T) {
 		get(f, page, address).says("Reruns: 3 failed.")
 	})
 }
+
+// Nodes prune at different times, and a commit may reach only a majority.
+func TestARerunStartsIfOnlyTheSlowestNodeHasTheTicksRecord(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
+		a.add("job", minutely, takes(0, errTimeout))
+		a.Start()
+		f.until("00:01:10")
+		at := time.Now().Truncate(time.Minute)
+		ms := fmt.Sprint(at.UnixMilli())
+		result := "7 1 fail " + ms + " 0 ql1:web-1/x\ntimeout"
+		for i, fields := range []map[string]string{
+			{"low": ms}, {"e" + ms: result}, {"e" + ms: result, "t" + ms: "7 once ql1:web-1/x"},
+		} {
+			fields["gone"] = "0" // nothing was evicted
+			f.nodes[i].SetHash("ql:h:ql:job:job", fields, time.Hour)
+		}
+		f.nodes[2].Faults().DelayReplies(func() time.Duration { return time.Millisecond })
+		_, err := schedule.Rerun(f.Context(), a.client, "job", at)
+		must(f, err)
+	})
+}
