@@ -46,10 +46,7 @@ func (c cronCalendar) after(last time.Time) time.Time {
 	}
 	for last.Before(gocronx.Never) {
 		first := last.Add(1).In(c.zone)
-		start, end := first.ZoneBounds()
-		if !end.IsZero() && !end.After(first) { // ZoneBounds can omit the last day of a leap year
-			end = end.Add(24 * time.Hour)
-		}
+		start, end := zoneBounds(first)
 		offset, previousOffset := utcOffset(first), utcOffset(start.Add(-1).In(c.zone))
 		next := c.match(last, offset)
 		// The clocks went forward at start. A skipped time is found with the previous offset.
@@ -92,6 +89,15 @@ func (c cronCalendar) isRepeat(at, change time.Time, previousOffset, offset time
 		return isOnlyTime && sameWallClock(twin.In(c.gocronZone), at.In(c.gocronZone))
 	}
 	return isOnlyTime && !c.wall.isHourly()
+}
+
+// zoneBounds is like t.ZoneBounds, but the end is always zero or later than t.
+func zoneBounds(t time.Time) (start, end time.Time) {
+	start, end = t.ZoneBounds()
+	if !end.IsZero() && !end.After(t) { // ZoneBounds can omit the last day of a leap year
+		end = end.Add(24 * time.Hour)
+	}
+	return start, end
 }
 
 func utcOffset(t time.Time) time.Duration {

@@ -160,9 +160,10 @@ func (tab crontab) warnings(p *pattern) (all []string) {
 	}
 	fields[weekdayField] = cronFields[weekdayField].abbreviate(fields[weekdayField])
 	misread := cmp.Or(dialectWarning(fields, hasSeconds, p), eitherDayPitfall(p),
-		listPitfall(fields, p), stepPitfall(fields, p))
+		stepPitfall(fields, p))
 	for _, warning := range []string{
-		misread, shortMonthPitfall(fields, p), starPitfall(fields, p), unevenStepPitfall(fields, p),
+		listPitfall(fields, p), misread, shortMonthPitfall(fields, p), starPitfall(fields, p),
+		unevenStepPitfall(fields, p),
 	} {
 		if warning != "" {
 			all = append(all, fmt.Sprintf("crontab %s %s", safetext.Quoted(tab.fields), warning))

@@ -39,11 +39,12 @@ const (
 // eitherDayPitfall finds "8-14 * TUE" and "2 * TUE", which are often meant as the second Tuesday,
 // and "1 * MON-FRI", which is meant as the first weekday.
 func eitherDayPitfall(p *pattern) string {
-	if !p.eitherDay {
+	if !p.eitherDay || p.days == setOf(1, 31) && p.weekdays == setOf(0, 6) {
 		return ""
 	}
+	// Two days and one weekday are how cron's manual shows that either field may match.
 	if p.days.hasNeighbors() || p.weekdays.len() > 1 ||
-		p.weekdays != 0 && (p.days.len() == 1 || len(p.dayRules) > 0) {
+		p.weekdays != 0 && (p.days.len() != 2 || len(p.dayRules) > 0) {
 		return runsOnEitherDay + ", not only on those that match both: " + eitherDayAdvice
 	}
 	return ""
@@ -56,10 +57,14 @@ func stepPitfall(fields []string, p *pattern) string {
 	if step := stepOf(fields[dayField]); step >= 7 && step <= 31 {
 		return fmt.Sprintf("does not run every %d days: the step starts again each month, so it runs"+
 			" on day %s", step, joinList(p.days.values(), strconv.Itoa)) + advice
-	} else if step > 1 && step < 7 && !strings.ContainsAny(fields[dayField], ",-") {
-		return fmt.Sprintf("does not run every %d days: the step starts again each month. For equal"+
-			" gaps, write @every %dh, which runs at midnight UTC; to keep these days, write %d-31/%[1]d",
-			step, 24*step, p.days.from(1))
+	} else if step > 1 && step < 7 && !strings.ContainsAny(fields[dayField], ",-") &&
+		(p.months | p.months<<12).hasNeighbors() {
+		text := fmt.Sprintf("does not run every %d days: the step starts again each month. To keep"+
+			" these days, write %d-31/%[1]d", step, p.days.from(1))
+		if isMeantAsInterval(fields, dayField) {
+			text += fmt.Sprintf("; for equal gaps, write @every %dh, which runs at midnight UTC", 24*step)
+		}
+		return text
 	}
 	weekday := fields[weekdayField]
 	low, high, ok := cronFields[weekdayField].bounds(weekday)
@@ -70,26 +75,48 @@ func stepPitfall(fields []string, p *pattern) string {
 	return ""
 }
 
+// isMeantAsInterval reports whether @every can replace a crontab with a step in field i: each
+// smaller unit has one value, and no larger unit is restricted.
+func isMeantAsInterval(fields []string, i int) bool {
+	return !strings.ContainsAny(strings.Join(fields[:i], ""), "*?,-/") &&
+		strings.Trim(strings.Join(fields[i+1:], ""), "*?") == "" && !looksLikeAWS(fields)
+}
+
+// commonYear is a year without a leap day.
+const commonYear = 2001
+
+// hasDaysInARow reports whether the pattern matches on two consecutive days of a sample year.
+func (p *pattern) hasDaysInARow() bool {
+	for m := time.January; m <= time.December; m++ {
+		next := p.daysIn(commonYear+int(m/12), m%12+1) << monthOf(commonYear, m).length
+		if (p.daysIn(commonYear, m) | next).hasNeighbors() {
+			return true
+		}
+	}
+	return false
+}
+
 // unevenStepPitfall finds "*/45", whose gaps are 45 and 15 minutes.
 func unevenStepPitfall(fields []string, p *pattern) string {
 	for _, f := range []struct {
 		index  int
 		values set
 		period string
-		recurs bool // the crontab matches in consecutive periods
+		recurs func() bool // the crontab matches in consecutive periods
 	}{
-		{secondField, p.seconds, "minute", p.minutes.hasNeighbors()},
-		{minuteField, p.minutes, "hour", p.hours.hasNeighbors()},
-		{hourField, p.hours, "day", true},
-		{monthField, p.months, "year", true},
+		{secondField, p.seconds, "minute", p.minutes.hasNeighbors},
+		{minuteField, p.minutes, "hour", p.hours.hasNeighbors},
+		{hourField, p.hours, "day", p.hasDaysInARow},
+		{monthField, p.months, "year", func() bool { return true }},
 	} {
 		field, step := cronFields[f.index], stepOf(fields[f.index])
 		count := field.last - field.first + 1
-		if !f.recurs || step > count || count%step == 0 || strings.ContainsAny(fields[f.index], ",-") {
+		if step > count || count%step == 0 || strings.ContainsAny(fields[f.index], ",-") ||
+			!f.recurs() {
 			continue
 		}
 		advice := fmt.Sprintf("a step that divides %d", count)
-		if f.index != monthField && strings.Trim(strings.Join(fields[f.index+1:], ""), "*?") == "" {
+		if f.index != monthField && isMeantAsInterval(fields, f.index) {
 			advice = fmt.Sprintf("@every %d%c", step, field.name[0])
 		}
 		return fmt.Sprintf("does not run every %d %s: the step starts again each %s, so one gap is %d."+
@@ -100,7 +127,7 @@ func unevenStepPitfall(fields []string, p *pattern) string {
 }
 
 var (
-	weeksAfterRule     = regexp.MustCompile(`^(\w+#)([1-5](?:,[1-5])+)$`)
+	weeksAfterRule     = regexp.MustCompile(`(\w+#)([1-5](?:,[1-5])+)(,|$)`)
 	weekdaysBeforeRule = regexp.MustCompile(`(?i)^((?:(?:\d|[a-z]{3}),)+\w+)(#\w|L)$`)
 	daysBeforeRule     = regexp.MustCompile(`(?i)^((?:\d+,)+\d+)(W)$`)
 )
@@ -109,8 +136,11 @@ var (
 // whole list.
 func listPitfall(fields []string, p *pattern) string {
 	var meant string
-	if m := weeksAfterRule.FindStringSubmatch(fields[weekdayField]); m != nil {
-		meant = mapParts(m[2], func(week string) string { return m[1] + week })
+	if weeksAfterRule.MatchString(fields[weekdayField]) {
+		meant = weeksAfterRule.ReplaceAllStringFunc(fields[weekdayField], func(list string) string {
+			m := weeksAfterRule.FindStringSubmatch(list)
+			return mapParts(m[2], func(week string) string { return m[1] + week }) + m[3]
+		})
 	} else if m := weekdaysBeforeRule.FindStringSubmatch(fields[weekdayField]); m != nil {
 		meant = mapParts(m[1], func(day string) string { return day + m[2] })
 	} else if m := daysBeforeRule.FindStringSubmatch(fields[dayField]); m != nil {
@@ -125,7 +155,7 @@ func listPitfall(fields []string, p *pattern) string {
 
 // repeatPitfall finds "0,30 2 * * *" in a zone whose clocks next go back over these times. A step
 // or a range means a frequency, which should go on in the repeated hour.
-func repeatPitfall(fields []string, c cronCalendar, now time.Time) string {
+func repeatPitfall(fields []string, c cronCalendar, now, stop time.Time) string {
 	if fields == nil || c.wall.isHourly() {
 		return ""
 	}
@@ -133,13 +163,19 @@ func repeatPitfall(fields []string, c cronCalendar, now time.Time) string {
 	if !strings.Contains(times, ",") || strings.ContainsAny(times, "*/-") {
 		return ""
 	}
+	if now.Before(c.from) {
+		now = c.from
+	}
 	change := now.In(c.zone)
-	for range 3 { // spring, autumn, and the end of a year, which ZoneBounds may report too
-		if _, change = change.ZoneBounds(); change.IsZero() {
+	for range 4 { // spring, autumn, and the end of a year, which zoneBounds may report twice
+		if _, change = zoneBounds(change); change.IsZero() {
 			break
 		}
 		back := utcOffset(change.Add(-1)) - utcOffset(change)
-		if at := c.after(change.Add(-1)).In(c.zone); at.Before(change.Add(back)) {
+		at := c.after(change.Add(-1)).In(c.zone)
+		inRange := strings.Contains(fields[hourField], "-") &&
+			(c.wall.hours.has(at.Hour()+1) || c.wall.hours.has((at.Hour()+23)%24))
+		if at.Before(change.Add(back)) && !inRange && (stop.IsZero() || at.Before(stop)) {
 			return "runs twice at " + formatClock(at.Clock()) + " and at its other times in that hour" +
 				" when the clocks go back in " + at.Month().String() +
 				". To run once, choose another hour, or give each time its own schedule"
@@ -187,7 +223,6 @@ func skippedMonths(days, months set) string {
 	if day == 28 || day > 31 {
 		return ""
 	}
-	const commonYear = 2001
 	short := slices.DeleteFunc(months.values(), func(m int) bool {
 		return monthOf(commonYear, time.Month(m)).length >= day
 	})

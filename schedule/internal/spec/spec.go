@@ -166,7 +166,7 @@ func (s *Spec) setCrontab(tab crontab, now time.Time) error {
 	}
 	c := newCronCalendar(wall, zone, s.Bounds)
 	fields, _ := splitFields(tab.fields)
-	if warning := repeatPitfall(fields, c, now); warning != "" {
+	if warning := repeatPitfall(fields, c, now, s.Bounds.StopAt); warning != "" {
 		s.Warnings = append(s.Warnings, "crontab "+safetext.Quoted(tab.fields)+" "+warning)
 	}
 	s.setCalendar(c)
