@@ -12,27 +12,24 @@ import (
 // maxListed is how many times a sentence lists before it summarizes them.
 const maxListed = 6
 
+const ifDayExists = ", if the month has such a day"
+
 // Sentence returns the schedule in English for its author, such as "every week on Monday to Friday
 // at 09:00, Europe/Berlin". Unlike a Description it is never stored, so its wording may change.
+// New must have made the Spec.
 func (s Spec) Sentence() string {
-	text := Describe(s.Schedule, s.Location)
-	switch job := s.Schedule.(type) {
-	case gocron.CronJobSchedule:
-		if p, _ := parsePattern(parseCrontab(job.Crontab).fields, true); p != nil {
-			text = inZone(p.sentence(), describeZone(s.Zone()))
+	var text string
+	switch c := s.baseCalendar().(type) {
+	case timeList:
+		return s.dates(c)
+	case grid:
+		text = describeInterval(c.interval)
+	case dayCalendar:
+		text = c.sentence()
+	case cronCalendar:
+		if text = inZone(c.wall.sentence(), describeZone(c.zone)); c.wall.skipsMonths() {
+			text += ifDayExists
 		}
-	case gocron.OneTimeJobSchedule:
-		switch at := s.timesAfter(job.StartAt, time.Time{}); {
-		case len(at) > maxListed:
-			return fmt.Sprintf("%d times, from %s to %s", len(at), s.date(at[0]), s.date(at[len(at)-1]))
-		case len(at) > 1:
-			return "on " + joinList(at, s.date)
-		case len(at) == 1:
-			return "once, on " + s.date(at[0])
-		}
-		return "never"
-	case nil:
-		return "never"
 	}
 	if s.Bounds.Offset > 0 {
 		text += ", plus " + s.Bounds.Offset.String()
@@ -41,14 +38,62 @@ func (s Spec) Sentence() string {
 		text += ", from " + s.date(at)
 	}
 	if at := s.Bounds.StopAt; !at.IsZero() {
-		text += ", until " + s.date(at)
+		text += ", until "
+		if s.calendar.after(at.Add(-1)).Equal(at) {
+			text += "just before "
+		}
+		text += s.date(at)
 	}
 	return text
+}
+
+func (s Spec) dates(at timeList) string {
+	switch {
+	case len(at) > maxListed:
+		return fmt.Sprintf("%d times, from %s to %s", len(at), s.date(at[0]), s.date(at[len(at)-1]))
+	case len(at) > 1:
+		return "on " + joinList(at, s.date)
+	case len(at) == 1:
+		return "once, on " + s.date(at[0])
+	}
+	return "never"
 }
 
 func (s Spec) date(at time.Time) string {
 	at = at.In(s.Zone())
 	return at.Format("2 January 2006 at ") + formatClock(at.Clock()) + at.Format(" MST")
+}
+
+func (c dayCalendar) sentence() string {
+	switch job := c.schedule.(type) {
+	case gocron.WeeklyJobSchedule:
+		var days []time.Weekday
+		for _, day := range job.DaysOfWeek {
+			if day %= 7; day >= 0 && !slices.Contains(days, day) { // gocron accepts 7 for Sunday
+				days = append(days, day)
+			}
+		}
+		job.DaysOfWeek = days
+		return Describe(job, c.location)
+	case gocron.MonthlyJobSchedule:
+		inEachMonth := func(day int) bool { return max(day, -day) <= 28 }
+		if !slices.ContainsFunc(slices.Concat(job.Days, job.DaysFromEnd), inEachMonth) {
+			return Describe(job, c.location) + ifDayExists
+		}
+	}
+	return Describe(c.schedule, c.location)
+}
+
+// skipsMonths reports whether one of the pattern's months can pass without a match.
+func (p *pattern) skipsMonths() bool {
+	for year := commonYear; year < commonYear+28; year++ { // then the weekdays repeat
+		for _, m := range p.months.values() {
+			if p.daysIn(year, time.Month(m)) == 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // sentence describes the parsed values and not the text, so it says what will run.
@@ -65,6 +110,9 @@ func (p *pattern) sentence() string {
 	}
 	if days == "" {
 		return p.frequency()
+	}
+	if period == "month" {
+		days = " every month" + days
 	}
 	return p.frequency() + "," + days
 }

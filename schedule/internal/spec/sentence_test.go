@@ -52,3 +52,43 @@ func TestASentenceHasDatesInTheJobsZone(t *testing.T) {
 		}
 	}
 }
+
+func TestASentencePromisesOnlyTicksThatExist(t *testing.T) {
+	t.Parallel()
+	const ifAny = " at 09:00, if the month has such a day"
+	nine := gocron.NewAtTimes(gocron.NewAtTime(9, 0, 0))
+	cron := func(text string) gocron.JobDefinition { return gocron.CronJob(text, false) }
+	for _, c := range []struct {
+		when gocron.JobDefinition
+		want string
+	}{
+		{cron("@every 50ms"), "every second"},
+		{cron("0 9 29 2 *"), "every year in February on day 29" + ifAny},
+		{cron("0 9 * 2 MON#5"), "every year in February on the fifth Monday" + ifAny},
+		{cron("0 9 L-30 * *"), "every month on day 31 from the end" + ifAny},
+		{cron("0 9 31 12 *"), "every year in December on day 31 at 09:00"},
+		{cron("0 * 1 * *"), "every hour, every month on day 1"},
+		{gocron.MonthlyJob(1, gocron.NewDaysOfTheMonth(31), nine), "every month on day 31" + ifAny},
+		{gocron.MonthlyJob(1, gocron.NewDaysOfTheMonth(28), nine), "every month on day 28 at 09:00"},
+		{gocron.WeeklyJob(1, gocron.NewWeekdays(7), nine), "every week on Sunday at 09:00"},
+		{gocron.WeeklyJob(1, gocron.NewWeekdays(0, 7, 0), nine), "every week on Sunday at 09:00"},
+	} {
+		if s, err := New(c.when, time.UTC, dialectNow, Bounds{}); err != nil || s.Sentence() != c.want {
+			t.Errorf("got %q, %v, want %q", s.Sentence(), err, c.want)
+		}
+	}
+}
+
+func TestASentenceExcludesATickAtTheStop(t *testing.T) {
+	t.Parallel()
+	for after, want := range map[time.Duration]string{
+		48 * time.Hour: "every day at 00:00, until just before 3 June 2026 at 00:00 UTC",
+		49 * time.Hour: "every day at 00:00, until 3 June 2026 at 01:00 UTC",
+	} {
+		bounds := Bounds{StopAt: dialectNow.Add(after)}
+		s, err := New(gocron.CronJob("@daily", false), time.UTC, dialectNow, bounds)
+		if err != nil || s.Sentence() != want {
+			t.Errorf("got %q, %v, want %q", s.Sentence(), err, want)
+		}
+	}
+}
