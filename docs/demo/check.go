@@ -34,10 +34,16 @@ type jobVerdict struct {
 // ok reports whether all guarantees held.
 func (v verdict) ok() bool { return len(v.violations) == 0 }
 
-// inconclusive reports whether a slow machine kept ticks from running.
+// inconclusive reports whether a slow machine kept ticks from running. A miss near an injected
+// fault counts for that fault, so a slow run is also inconclusive if most ticks did not run.
 func (v verdict) inconclusive() bool {
-	return v.billing.owed > 0 && len(v.slow) > 0 ||
-		slices.ContainsFunc(v.jobs, func(j jobVerdict) bool { return j.missed[reasonSlow] > 0 })
+	var due, ran, slow int
+	for _, j := range v.jobs {
+		due += j.due - j.missed[reasonPaused]
+		ran += j.once + j.twice
+		slow += j.missed[reasonSlow]
+	}
+	return len(v.slow) > 0 && (slow > 0 || v.billing.owed > 0 || 2*ran < due)
 }
 
 // check compares the recorded runs with the ticks that were due. It uses the reports of the

@@ -32,3 +32,18 @@ func TestASlowMachineExplainsAMissButNoSecondRun(t *testing.T) {
 		}
 	}
 }
+
+// Injected faults cover much of a run, so they get the blame for what a slow machine misses.
+func TestASlowRunThatMissesMostTicksIsInconclusive(t *testing.T) {
+	t.Parallel()
+	at := time.Unix(1_800_000_000, 0)
+	for why, want := range map[string]bool{"undecided": true, "skipped": true, "paused": false} {
+		v := check(jobs[:1], at, at.Add(time.Second), []entry{
+			{record: record{Kind: "slow", At: at.UnixMilli(), Late: 1e6}},
+			{record: record{Kind: "no", Job: jobs[0].name, At: at.UnixMilli(), Why: why}},
+		}, []fault{{kind: "kill", target: "web-1", from: at}})
+		if !v.ok() || v.inconclusive() != want {
+			t.Errorf("%s: got inconclusive %v and %q, want %v", why, v.inconclusive(), v.violations, want)
+		}
+	}
+}
