@@ -26,6 +26,8 @@ func TestGoBlocksAreExcerptsOfCompiledFiles(t *testing.T) {
 			excerpt := tokens(block)
 			if !slices.ContainsFunc(sources, func(s string) bool { return strings.Contains(s, excerpt) }) {
 				t.Errorf("%s: no Go file contains this block:\n%s", name, block)
+			} else if strings.Contains(block, "package main\n") && !slices.Contains(sources, excerpt) {
+				t.Errorf("%s: this program lacks the end of its file:\n%s", name, block)
 			}
 		}
 	}

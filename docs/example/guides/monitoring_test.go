@@ -1,7 +1,6 @@
 package guides
 
 import (
-	"log"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -12,11 +11,6 @@ import (
 
 // isOperator is a placeholder for the application's own authorization.
 func isOperator(*http.Request) bool { return false }
-
-// This function is only compiled, because its port is fixed.
-func _(scheduler *schedule.Scheduler) {
-	go func() { log.Fatal(http.ListenAndServe("127.0.0.1:8080", routes(scheduler))) }()
-}
 
 func routes(scheduler *schedule.Scheduler) *http.ServeMux {
 	mux := http.NewServeMux()

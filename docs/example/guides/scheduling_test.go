@@ -7,14 +7,13 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
 func TestTheOptionsAreAccepted(t *testing.T) {
 	t.Parallel()
-	client, sendInvoices := newClient(t, redlocktest.Start(t, 1)), report
+	client := newClient(t, redlocktest.Start(t, 1))
 	scheduler, err := schedule.New(client, schedule.WithObserver(&schedule.Observer{
 		Missed: func(e schedule.TickEvent) {
 			log.Printf("%s at %s, and %d earlier ticks: %v", e.Tick.Job, e.Tick.At, e.Earlier, e.Err)
@@ -22,49 +21,10 @@ func TestTheOptionsAreAccepted(t *testing.T) {
 	}))
 	check(t, err)
 	defer scheduler.Shutdown(t.Context())
-	_, err = scheduler.Add("invoices", gocron.CronJob("0 3 * * *", false), sendInvoices,
-		schedule.WithTimeout(10*time.Minute), // for each call
-		schedule.WithRetry(3, time.Minute))   // three more calls, after 1, 2 and 4 minutes
+	_, err = scheduler.Add("report", gocron.CronJob("* * * * *", false), report,
+		schedule.WithTimeout(10*time.Second), schedule.WithRetry(3, time.Second),
+		schedule.WithCatchUp(1, time.Hour))
 	check(t, err)
-}
-
-func withLocker(client *redlock.Client) (gocron.Scheduler, error) {
-	locker, err := schedule.NewLocker(client)
-	if err != nil {
-		return nil, err
-	}
-	scheduler, err := gocron.NewScheduler(
-		gocron.WithDistributedLocker(locker),
-		gocron.WithLocation(time.UTC), // the same on all replicas
-	)
-	if err != nil {
-		return nil, err
-	}
-	return scheduler, locker.Bind(scheduler) // before Start
-}
-
-func TestWithLocker(t *testing.T) {
-	t.Parallel()
-	scheduler, err := withLocker(newClient(t, redlocktest.Start(t, 3)))
-	check(t, err)
-	check(t, scheduler.Shutdown())
-}
-
-func withElector(client *redlock.Client) (gocron.Scheduler, *schedule.Elector, error) {
-	elector, err := schedule.NewElector(client, "cron", schedule.WithTakeover(30*time.Second))
-	if err != nil {
-		return nil, nil, err
-	}
-	scheduler, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
-	return scheduler, elector, err // close the elector after the scheduler's Shutdown
-}
-
-func TestWithElector(t *testing.T) {
-	t.Parallel()
-	scheduler, elector, err := withElector(newClient(t, redlocktest.Start(t, 3)))
-	check(t, err)
-	check(t, scheduler.Shutdown())
-	check(t, elector.Close())
 }
 
 func TestTheRewrittenCrontabsCauseNoWarning(t *testing.T) {

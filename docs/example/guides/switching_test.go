@@ -102,3 +102,27 @@ func switchWays(t *testing.T, from, to string) {
 	deploy(map[string]func(){to: task})
 	deploy(nil)
 }
+
+func withLocker(client *redlock.Client) (gocron.Scheduler, error) {
+	locker, err := schedule.NewLocker(client)
+	if err != nil {
+		return nil, err
+	}
+	scheduler, err := gocron.NewScheduler(
+		gocron.WithDistributedLocker(locker),
+		gocron.WithLocation(time.UTC), // the same on all replicas
+	)
+	if err != nil {
+		return nil, err
+	}
+	return scheduler, locker.Bind(scheduler) // before Start
+}
+
+func withElector(client *redlock.Client) (gocron.Scheduler, *schedule.Elector, error) {
+	elector, err := schedule.NewElector(client, "cron", schedule.WithTakeover(30*time.Second))
+	if err != nil {
+		return nil, nil, err
+	}
+	scheduler, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
+	return scheduler, elector, err // close the elector after the scheduler's Shutdown
+}

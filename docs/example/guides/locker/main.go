@@ -1,0 +1,50 @@
+// Command locker is the program with a bound Locker in docs/scheduling.md.
+package main
+
+import (
+	"context"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+func main() {
+	client, err := redlock.New(redlock.Config{Addrs: []string{"127.0.0.1:6379"}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+	locker, err := schedule.NewLocker(client)
+	if err != nil {
+		log.Fatal(err)
+	}
+	scheduler, err := gocron.NewScheduler(gocron.WithDistributedLocker(locker),
+		gocron.WithLocation(time.UTC)) // the same on all replicas
+	if err != nil {
+		log.Fatal(err)
+	}
+	_, err = scheduler.NewJob(gocron.CronJob("* * * * *", false),
+		gocron.NewTask(func() { log.Print("building the report") }),
+		gocron.WithName("report")) // each job needs a unique name
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := locker.Bind(scheduler); err != nil {
+		log.Fatal(err)
+	}
+	scheduler.Start()
+
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	<-ctx.Done()
+	stop()
+	if err := scheduler.Shutdown(); err != nil {
+		log.Print(err)
+	}
+}
