@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -169,7 +170,9 @@ func TestDeletedCheckpointRepeatsNothing(t *testing.T) {
 	inBubble(t, func(s *service) {
 		s.define(s.added, "bill", every(1), nil)
 		s.start(1)
-		until(2.5)
+		// The idle load has a random time. If it found the deletion first, no tick would be given up.
+		time.Sleep(time.Until(minute(3)) - time.Nanosecond)
+		synctest.Wait()
 		s.store.Store(checkpointtest.New())
 		until(4.5)
 		if calls := s.callsOf("bill"); len(calls) < 3 || !calls[2].At.After(minute(2)) {
