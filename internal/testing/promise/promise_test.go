@@ -54,6 +54,12 @@ func TestReleasedAPIIsUnchanged(t *testing.T) {
 		today = append(today, symbol.Line)
 	}
 	wantRecorded(t, "api.txt", today)
+	for _, nested := range []string{"otelquorumlock", "pgxcheckpoint"} {
+		want := "func schedule/" + nested + ".New("
+		if !strings.Contains(strings.Join(today, ""), want) {
+			t.Errorf("a release would not record the module %s: no line has %q", nested, want)
+		}
+	}
 }
 
 func TestReleasedSurfaceIsUnchanged(t *testing.T) {

@@ -2,29 +2,32 @@ package promise
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 )
 
-// otelDir is the directory of the OpenTelemetry module in a checkout.
-const otelDir = "schedule/otelquorumlock"
-
 // NewUserModule copies testdata/program to the empty directory dir, as a separate module that uses
-// both modules of a checkout. The program can therefore import only what users can. here is this
-// package's directory.
+// the public modules of a checkout. The program can therefore import only what users can. here is
+// this package's directory.
 func NewUserModule(dir, checkout, here string) error {
 	program := filepath.Join(here, "testdata", "program")
 	if err := os.CopyFS(dir, os.DirFS(program)); err != nil {
 		return err
 	}
+	files := os.DirFS(checkout)
+	nested, err := fs.Glob(files, "schedule/*/go.sum")
+	if err != nil {
+		return err
+	}
+	sums := append(nested, "go.sum")
 	// Use the checkout's dependency versions.
-	for name, sources := range map[string][]string{
-		"go.mod": {"go.mod"}, "go.sum": {"go.sum", otelDir + "/go.sum"},
-	} {
+	for name, sources := range map[string][]string{"go.mod": {"go.mod"}, "go.sum": sums} {
 		var all []byte
 		for _, source := range sources {
-			content, err := os.ReadFile(filepath.Join(checkout, source))
+			content, err := fs.ReadFile(files, source)
 			if err != nil {
 				return err
 			}
@@ -34,10 +37,13 @@ func NewUserModule(dir, checkout, here string) error {
 			return err
 		}
 	}
-	otel := Module + "/" + otelDir
-	return Go(dir, "mod", "edit", "-module=example.com/program",
-		"-require="+Module+"@v0.0.0", "-replace="+Module+"="+checkout,
-		"-require="+otel+"@v0.0.0", "-replace="+otel+"="+filepath.Join(checkout, otelDir))
+	edit := []string{"mod", "edit", "-module=example.com/program"}
+	for _, sum := range sums {
+		module := path.Join(Module, path.Dir(sum))
+		edit = append(edit, "-require="+module+"@v0.0.0",
+			"-replace="+module+"="+filepath.Join(checkout, path.Dir(sum)))
+	}
+	return Go(dir, edit...)
 }
 
 // Go runs the go command in a module created by NewUserModule. It may update go.mod, as go get
