@@ -69,7 +69,7 @@
 //
 // The default time zone is UTC. In a zone with daylight saving time,
 // gocron.WithDaylightSavingsTimePolicy handles the times of day that are skipped in spring.
-// docs/scheduling.md has the rules and the crontab syntax.
+// docs/guarantees.md has those rules, and docs/scheduling.md the crontab syntax.
 //
 // # Advanced
 //

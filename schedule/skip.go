@@ -35,7 +35,7 @@ func (s *Scheduler) skip(ctx context.Context, job string, through time.Time) err
 	case j.once == nil:
 		return invalid("the job lacks WithExactlyOnce, so it owes no ticks")
 	case through.After(s.clock.Now()):
-		return invalid("%v is in the future: only ticks that are due can be skipped", through)
+		return invalid("%v is in the future: only ticks that are due can be given up", through)
 	}
 	return j.once.Skip(ctx, through)
 }

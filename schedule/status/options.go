@@ -42,8 +42,8 @@ func WithoutErrors() PageOption { return func(p *page) { p.hideErrors = true } }
 // The POST blocks for at most 20 seconds. It responds with 303 on success, and otherwise with the
 // error. Other actions cover all jobs under the client's Prefix, including those of other replicas.
 //
-// The page of an incident, in which several jobs missed or lost ticks, reruns them all in the
-// background. It leaves out each job for which allow does not permit "rerun".
+// The page of an incident, in which ticks of several jobs were missed, were lost or failed, reruns
+// them all in the background. It leaves out each job for which allow does not permit "rerun".
 //
 // Cross-site requests from browsers are rejected. A reverse proxy must pass the browser's Host, with
 // its port, in Host or X-Forwarded-Host.
@@ -58,7 +58,8 @@ func WithControls(allow func(r *http.Request, action, job string) bool) PageOpti
 // replica while its Scheduler runs. allow is never asked about another action. If both options are
 // given, either one can permit a run.
 //
-// Deprecated: Use [WithControls], with a function that permits only the action "run".
+// Deprecated: Use [WithControls], with a function that permits only the action "run". Check
+// the job there too, because WithControls also covers the jobs of other replicas.
 func WithActions(allow func(r *http.Request, action, job string) bool) PageOption {
 	return func(p *page) { p.allowRun = allow }
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// The bounds of docs/scheduling.md. The first two count from the end of an interrupted run.
+// The bounds of docs/guarantees.md. The first two count from the end of an interrupted run.
 const (
 	attemptWithin = redlock.DefaultTTL + 10*time.Second
 	lostWithin    = redlock.DefaultTTL + 30*time.Second
