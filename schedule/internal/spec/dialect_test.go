@@ -120,7 +120,7 @@ func TestAmbiguousCrontabsKeepTheirDescriptionAndGetOneWarning(t *testing.T) {
 		"0 9 29 * *":      "except in leap years",
 		"0 9 31 12 *":     "",
 		"0 9 28-31 * *":   "",
-		"0 9 * * FRI#5":   "no fifth",
+		"0 9 * * FRI#5":   "most months lack",
 		"0 9 8-14 * TUE":  "TUE#2",
 		"0 9 1 * MON":     "TUE#2",
 		"0 9 13 * FRI":    "not only on those that match both",

@@ -58,7 +58,7 @@ func stepPitfall(fields []string, p *pattern) string {
 		return fmt.Sprintf("does not run every %d days: the step starts again each month, so it runs"+
 			" on day %s", step, joinList(p.days.values(), strconv.Itoa)) + advice
 	} else if step > 1 && step < 7 && !strings.ContainsAny(fields[dayField], ",-") &&
-		(p.months | p.months<<12).hasNeighbors() {
+		p.breaksDayStep(step) {
 		text := fmt.Sprintf("does not run every %d days: the step starts again each month. To keep"+
 			" these days, write %d-31/%[1]d", step, p.days.from(1))
 		if isMeantAsInterval(fields, dayField) {
@@ -73,6 +73,15 @@ func stepPitfall(fields []string, p *pattern) string {
 		return "skips no week: the step counts days, so it runs every " + p.weekdayNames() + advice
 	}
 	return ""
+}
+
+// breaksDayStep reports whether the gap from one of the pattern's months into the next can differ
+// from the step of its days.
+func (p *pattern) breaksDayStep(step int) bool {
+	return slices.ContainsFunc(p.months.values(), func(m int) bool {
+		fits := m != int(time.February) && monthOf(commonYear, time.Month(m)).length%step == 0
+		return p.months.has(m%12+1) && (!fits || p.days.from(1) > step)
+	})
 }
 
 // isMeantAsInterval reports whether @every can replace a crontab with a step in field i: each
@@ -175,7 +184,8 @@ func repeatPitfall(fields []string, c cronCalendar, now, stop time.Time) string 
 		at := c.after(change.Add(-1)).In(c.zone)
 		inRange := strings.Contains(fields[hourField], "-") &&
 			(c.wall.hours.has(at.Hour()+1) || c.wall.hours.has((at.Hour()+23)%24))
-		if at.Before(change.Add(back)) && !inRange && (stop.IsZero() || at.Before(stop)) {
+		repeats := !at.Before(change) && at.Before(change.Add(back))
+		if repeats && !inRange && (stop.IsZero() || at.Before(stop)) {
 			return "runs twice at " + formatClock(at.Clock()) + " and at its other times in that hour" +
 				" when the clocks go back in " + at.Month().String() +
 				". To run once, choose another hour, or give each time its own schedule"
@@ -198,7 +208,7 @@ func shortMonthPitfall(fields []string, p *pattern) string {
 	}
 	isEarlier := func(r weekdayRule) bool { return r.nth < 5 }
 	if len(p.weekdayRules) > 0 && !slices.ContainsFunc(p.weekdayRules, isEarlier) {
-		return "skips most months, because they have no fifth such day. For the last one, write L" +
+		return "has a day with #5, which most months lack. For the last such day, write L" +
 			" instead of #5"
 	}
 	return ""

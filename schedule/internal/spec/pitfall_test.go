@@ -27,6 +27,11 @@ func TestAWarningConsidersTheOtherFields(t *testing.T) {
 		"0 */5 1,L * *":                      "one gap is 4",
 		"0 9 */2 6 *":                        "",
 		"0 9 */2 1,12 *":                     "does not run every 2 days",
+		"0 9 */3 6,7 *":                      "",
+		"0 9 */3 7,8 *":                      "does not run every 3 days",
+		"0 9 */2 2,3 *":                      "does not run every 2 days",
+		"0 9 * * FRI#5,MON":                  "has a day with #5, which most months lack",
+		"0 9 1 * FRI#5":                      "has a day with #5, which most months lack",
 		"0 9 1-31 * 0-6":                     "",
 		"0 9 1-31/2 * MON":                   "not only on those that match both",
 		"0 9 2/2 * MON":                      "not only on those that match both",
@@ -69,6 +74,7 @@ func TestTheAutumnWarningFollowsStartAndStop(t *testing.T) {
 		"stops in summer":     {dialectNow, Bounds{StopAt: dialectNow.AddDate(0, 1, 0)}, 0},
 		"stops in winter":     {dialectNow, Bounds{StopAt: dialectNow.AddDate(0, 6, 0)}, 1},
 		"starts in two years": {dialectNow, Bounds{StartAt: dialectNow.AddDate(2, 0, 0)}, 1},
+		"never starts":        {dialectNow, Bounds{StartAt: dialectNow.AddDate(8000, 0, 0)}, 0},
 		"late in a leap year": {time.Date(2040, 11, 15, 0, 0, 0, 0, time.UTC), Bounds{}, 1},
 	} {
 		s, err := New(gocron.CronJob("TZ=Europe/Berlin 0,30 2 * * *", false), time.UTC, c.now, c.bounds)
