@@ -66,6 +66,9 @@ func (s Spec) date(at time.Time) string {
 
 func (c dayCalendar) sentence() string {
 	switch job := c.schedule.(type) {
+	case gocron.DailyJobSchedule:
+		job.AtTimes = distinct(job.AtTimes)
+		return Describe(job, c.location)
 	case gocron.WeeklyJobSchedule:
 		var days []time.Weekday
 		for _, day := range job.DaysOfWeek {
@@ -73,15 +76,23 @@ func (c dayCalendar) sentence() string {
 				days = append(days, day)
 			}
 		}
-		job.DaysOfWeek = days
+		job.DaysOfWeek, job.AtTimes = days, distinct(job.AtTimes)
 		return Describe(job, c.location)
 	case gocron.MonthlyJobSchedule:
+		job.AtTimes = distinct(job.AtTimes)
 		inEachMonth := func(day int) bool { return max(day, -day) <= 28 }
 		if !slices.ContainsFunc(slices.Concat(job.Days, job.DaysFromEnd), inEachMonth) {
 			return Describe(job, c.location) + ifDayExists
 		}
+		return Describe(job, c.location)
 	}
-	return Describe(c.schedule, c.location)
+	return ""
+}
+
+// distinct returns a sorted copy of times without duplicates.
+func distinct(times []time.Time) []time.Time {
+	sorted := slices.SortedFunc(slices.Values(times), time.Time.Compare)
+	return slices.CompactFunc(sorted, time.Time.Equal)
 }
 
 // skipsMonths reports whether one of the pattern's months can pass without a match.
@@ -100,10 +111,14 @@ func (p *pattern) skipsMonths() bool {
 func (p *pattern) sentence() string {
 	period, days := p.dayPhrase()
 	if p.months != setOf(1, 12) {
+		months := " in " + join(p.months.names(func(m int) string { return time.Month(m).String() }))
 		if period == "month" {
 			period = "year"
+			if p.weekdays != 0 && p.weekdays != setOf(0, 6) {
+				days += months // "and also on every Friday" would mean all year
+			}
 		}
-		days = " in " + join(p.months.names(func(m int) string { return time.Month(m).String() })) + days
+		days = months + days
 	}
 	if times := p.listedTimes(); times != nil {
 		return "every " + period + days + " at " + join(times)

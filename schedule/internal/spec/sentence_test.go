@@ -56,7 +56,8 @@ func TestASentenceHasDatesInTheJobsZone(t *testing.T) {
 func TestASentencePromisesOnlyTicksThatExist(t *testing.T) {
 	t.Parallel()
 	const ifAny = " at 09:00, if the month has such a day"
-	nine := gocron.NewAtTimes(gocron.NewAtTime(9, 0, 0))
+	at := func(hour uint) gocron.AtTime { return gocron.NewAtTime(hour, 0, 0) }
+	nine := gocron.NewAtTimes(at(9), at(9)) // one tick
 	cron := func(text string) gocron.JobDefinition { return gocron.CronJob(text, false) }
 	for _, c := range []struct {
 		when gocron.JobDefinition
@@ -68,6 +69,8 @@ func TestASentencePromisesOnlyTicksThatExist(t *testing.T) {
 		{cron("0 9 L-30 * *"), "every month on day 31 from the end" + ifAny},
 		{cron("0 9 31 12 *"), "every year in December on day 31 at 09:00"},
 		{cron("0 * 1 * *"), "every hour, every month on day 1"},
+		{cron("0 9 1 6 FRI"), "every year in June on day 1 and also on every Friday in June at 09:00"},
+		{gocron.DailyJob(1, gocron.NewAtTimes(at(9), at(8), at(9))), "every day at 08:00 and 09:00"},
 		{gocron.MonthlyJob(1, gocron.NewDaysOfTheMonth(31), nine), "every month on day 31" + ifAny},
 		{gocron.MonthlyJob(1, gocron.NewDaysOfTheMonth(28), nine), "every month on day 28 at 09:00"},
 		{gocron.WeeklyJob(1, gocron.NewWeekdays(7), nine), "every week on Sunday at 09:00"},
