@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/replicaproc"
+	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -25,45 +26,48 @@ func TestTheReadmesElectorRunsEachTickOnce(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 3)
 	f.admittedClient(redlock.Config{TTL: redlock.DefaultTTL})
-	program, group := buildReadmeProgram(f), new(replicaproc.Group[struct{}])
-	t.Cleanup(func() { // replicaproc.ForTest would skip this test under -short
-		group.Kill()
-		for _, r := range group.Replicas() {
-			t.Logf("%s:\n%s", r.Name, r.Log())
-		}
-	})
+	var group *replicaproc.TestGroup[struct{}]
+	record := func() *ticktest.Record { return readmeRuns(f, group.Replicas()) }
+	group = replicaproc.ForTest[struct{}](t, record)
+	program, replicas := buildReadmeProgram(f), map[string]*replicaproc.Replica{}
 	for i := range 3 {
 		cmd := exec.Command(program)
 		cmd.Env = []string{"TZ=UTC"}
 		r, err := group.Start(fmt.Sprint("replica-", i), cmd)
 		f.must(err)
+		replicas[r.Name] = r
 		f.waitFor(time.Minute, "the start",
 			func() bool { return strings.Contains(r.Log(), " started\n") })
 	}
-	runners := func(tick time.Time) (all []*replicaproc.Replica) {
-		for _, r := range group.Replicas() {
-			for _, line := range readmeRun.FindAllStringSubmatch(r.Log(), -1) {
-				at, err := time.Parse("2006/01/02 15:04:05", line[1])
-				if f.must(err); at.Truncate(readmePeriod).Equal(tick) {
-					all = append(all, r)
-				}
-			}
-		}
-		return all
-	}
 	first := time.Now().Truncate(readmePeriod).Add(readmePeriod)
 	ticks := []time.Time{first, first.Add(readmePeriod), first.Add(2 * readmePeriod)}
-	f.waitFor(2*readmePeriod, "the first run", func() bool { return len(runners(first)) > 0 })
+	f.waitFor(2*readmePeriod, "the first run",
+		func() bool { return len(record().Missed("", ticks[:1])) == 0 })
 	time.Sleep(time.Until(ticks[1].Add(-2 * time.Second)))
-	f.must(runners(first)[0].Kill())
+	for _, run := range record().Runs("") {
+		if run.At.Equal(first) {
+			f.must(replicas[run.Replica].Kill())
+		}
+	}
 	time.Sleep(time.Until(ticks[2].Add(-2 * time.Second)))
 	f.must(f.Nodes[0].Kill())
 	time.Sleep(time.Until(ticks[2].Add(readmePeriod - time.Second))) // a second run could be late
-	for i, tick := range ticks {
-		if got := len(runners(tick)); got != 1 {
-			t.Errorf("tick %d, at %v, ran %d times", i, tick.UTC(), got)
+	if missed := record().Missed("", ticks); len(missed) > 0 {
+		t.Errorf("of the ticks %v, %v did not run", ticks, missed)
+	}
+}
+
+// readmeRuns returns the runs in the replicas' logs.
+func readmeRuns(f *fixture, replicas []*replicaproc.Replica) *ticktest.Record {
+	record := new(ticktest.Record)
+	for _, r := range replicas {
+		for _, line := range readmeRun.FindAllStringSubmatch(r.Log(), -1) {
+			began, err := time.Parse("2006/01/02 15:04:05", line[1])
+			f.must(err)
+			record.Add(ticktest.Run{At: began.Truncate(readmePeriod), Replica: r.Name, Began: began})
 		}
 	}
+	return record
 }
 
 // buildReadmeProgram compiles the program with the addresses of the nodes, and no other change.
@@ -80,9 +84,5 @@ func buildReadmeProgram(f *fixture) (binary string) {
 	}
 	file := filepath.Join(f.TempDir(), "elector.go")
 	f.must(os.WriteFile(file, []byte(strings.NewReplacer(pairs...).Replace(string(source))), 0o600))
-	binary = strings.TrimSuffix(file, ".go")
-	if out, err := exec.Command("go", "build", "-o", binary, file).CombinedOutput(); err != nil {
-		f.Fatalf("go build: %v\n%s", err, out)
-	}
-	return binary
+	return replicaproc.Build(f, file)
 }

@@ -44,6 +44,7 @@ func TestChangeWithoutJoiningRaisesTheAlarm(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newScene(t, c)
+			s.unsafe = true
 			next := version{s.current.binary, withoutJoining(s.plan(list(c.from), c.to[0], "")[0].List)}
 			s.roll(0, next)
 			for i, r := range s.slots {
@@ -77,6 +78,7 @@ func TestGoingBackNeedsTheReset(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newScene(t, change{from: "ABC", to: []string{"A"}, cut: "A"})
+			s.unsafe = !reset
 			// The nodes drop old ticks of frequent jobs, but keep this one until the end.
 			since := time.Now().Unix()
 			s.awaitEvent("a run that A does not see", func(e event) bool {

@@ -5,7 +5,7 @@
 // contend for a lock and run jobs. The test acts as the operator: it asks the planner for the
 // deploys, rolls them out, and asks "quorumlock lists" when it may go on.
 //
-// All replicas of a scene write their events to one pipe, which orders the events without a clock.
-// At the end a judge checks them: no two holders, growing tokens, and each tick run once or
-// reported. No check depends on speed, so a busy machine only makes more ticks missed and reported.
+// At the end a judge checks the replicas' events, in the order of the machine's clock: no two
+// holders, growing tokens, and each tick run once or reported. No check depends on speed, so a busy
+// machine only makes more ticks missed and reported.
 package change

@@ -109,9 +109,8 @@ func (o *operator) command(l nodeplan.List, args ...string) (status int, output 
 	out, err := exec.Command(program(o.T, "quorumlock"), append(flags, args...)...).CombinedOutput()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return exit.ExitCode(), string(out)
-	} else if err != nil {
-		o.Fatal(err)
 	}
+	o.check(err)
 	return 0, string(out)
 }
 
@@ -174,9 +173,7 @@ func (o *operator) do(node string, args ...any) {
 func (o *operator) kill(nodes ...string) {
 	o.Helper()
 	for _, node := range nodes {
-		if err := o.servers[node].Kill(); err != nil {
-			o.Fatal(err)
-		}
+		o.check(o.servers[node].Kill())
 	}
 }
 
@@ -188,9 +185,7 @@ func (o *operator) client(name string, l nodeplan.List) *redlock.Client {
 		Addrs: o.resolve(l.Addrs), Joining: o.resolve(l.Joining), Prefix: o.prefix, Identity: name,
 		TTL: o.ttl, NodeTimeout: o.ttl / 4, Logger: slog.New(slog.DiscardHandler),
 	})
-	if err != nil {
-		o.Fatal(err)
-	}
+	o.check(err)
 	o.Cleanup(func() { _ = c.Close() })
 	return c
 }
@@ -207,5 +202,12 @@ func (o *operator) await(what string, try func() error) {
 		if time.Since(began) > timeout {
 			o.Fatalf("waited %v for %s: %v", timeout, what, err)
 		}
+	}
+}
+
+func (o *operator) check(err error) {
+	o.Helper()
+	if err != nil {
+		o.Fatal(err)
 	}
 }

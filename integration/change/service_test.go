@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/nodeplan"
 	"github.com/quorumlock/quorumlock/internal/testing/replicaproc"
+	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 )
 
 // settings are the argument of a replica.
@@ -33,14 +34,29 @@ type service struct {
 	*operator
 	jobs   []job
 	locker bool // the replicas use a bound Locker
+	unsafe bool // the operator skips a step, so replicas with different lists may repeat a tick
 
-	group *replicaproc.Group[event]
+	group *replicaproc.TestGroup[event]
 	slots [2]*replicaproc.Replica // nil if the slot is empty
 }
 
 // newService returns a service without replicas.
 func newService(o *operator, jobs []job) *service {
-	return &service{operator: o, jobs: jobs, group: replicaproc.ForTest[event](o.T)}
+	s := &service{operator: o, jobs: jobs}
+	s.group = replicaproc.ForTest[event](o.T, s.record)
+	return s
+}
+
+// record returns the runs so far. After an unsafe change, a tick may run once with each list.
+func (s *service) record() *ticktest.Record {
+	record := new(ticktest.Record)
+	for _, h := range holdsOf(s.events()) {
+		if letters, _, _ := strings.Cut(h.Replica, "#"); s.unsafe {
+			h.Job += " with " + letters
+		}
+		record.Add(h.Run)
+	}
+	return record
 }
 
 // events returns the events so far, oldest first.
@@ -93,13 +109,6 @@ func (s *service) stop(slots ...int) {
 			s.slots[slot] = nil
 			s.check(r.Stop(2 * time.Minute))
 		}
-	}
-}
-
-func (s *service) check(err error) {
-	s.Helper()
-	if err != nil {
-		s.Fatal(err)
 	}
 }
 

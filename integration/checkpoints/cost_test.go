@@ -126,7 +126,7 @@ func (s *service) stopAfter(n int) float64 {
 			s.Fatalf("got %v invoices, want %d", s.invoices(), n)
 		}
 	}
-	s.replicas.Kill()
+	s.replicas.Finish() // before the next service drops the table
 	return s.number(`SELECT extract(epoch FROM max(written) - min(written))
 		FROM (SELECT written FROM invoices ORDER BY id LIMIT $1) i`, n)
 }

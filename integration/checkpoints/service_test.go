@@ -11,6 +11,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/internal/testing/release"
 	"github.com/quorumlock/quorumlock/internal/testing/replicaproc"
+	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/schedule/sqlcheckpoint"
 )
 
@@ -18,6 +19,7 @@ import (
 type program struct{ version, binary string }
 
 func buildCurrent(t testing.TB) program {
+	redisproc.Require(t)
 	return program{"current", replicaproc.Build(t, "./testdata/replica")}
 }
 
@@ -31,18 +33,34 @@ type service struct {
 	testing.TB
 	db        *sql.DB
 	url, node string // for new replicas
-	replicas  *replicaproc.Group[struct{}]
+	replicas  *replicaproc.TestGroup[struct{}]
 }
 
 func newService(t testing.TB, database server) *service {
 	s := &service{TB: t, db: database.open(t), url: database.url,
-		node: redisproc.ForTest(t, 1)[0].Addr(), replicas: replicaproc.ForTest[struct{}](t)}
+		node: redisproc.ForTest(t, 1)[0].Addr()}
 	store, err := sqlcheckpoint.New(s.db, sqlcheckpoint.Config{Dialect: database.dialect})
 	must(t, err)
 	s.exec(`DROP TABLE IF EXISTS invoices, quorumlock_checkpoints;
 		CREATE TABLE invoices (job text, since timestamptz, until timestamptz, version text,
 			written timestamptz DEFAULT clock_timestamp(), id serial PRIMARY KEY);` + store.Schema())
+	s.replicas = replicaproc.ForTest[struct{}](t, s.committed)
 	return s
+}
+
+// committed returns a run for each invoice that a replica wrote.
+func (s *service) committed() *ticktest.Record {
+	record := new(ticktest.Record)
+	rows, err := s.db.Query(
+		"SELECT job, until, version, written FROM invoices WHERE version <> 'bare'")
+	must(s, err)
+	for rows.Next() {
+		var run ticktest.Run
+		must(s, rows.Scan(&run.Job, &run.At, &run.Replica, &run.Began))
+		record.Add(run)
+	}
+	must(s, rows.Err())
+	return record
 }
 
 func (s *service) exec(statement string, args ...any) {
@@ -121,6 +139,7 @@ func TestAPromotedStandbyGetsEachTickOnce(t *testing.T) {
 	t.Parallel()
 	current, primary := buildCurrent(t), startProcess(t, postgres.New)
 	s, address := newService(t, postgresServer(primary)), startRelay(t, postgresServer(primary))
+	defer s.replicas.Finish() // before the cleanup stops the standby
 	s.url = address.url
 	s.startBiller(current)
 	s.startBiller(current)

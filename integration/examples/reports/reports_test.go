@@ -130,10 +130,23 @@ const (
 	silent   = "neither ran nor were reported"
 )
 
-// committed returns a run for each message in the inbox.
+// record returns what must not happen twice: each commit, and each start of a report. The other
+// jobs start again after a rollback.
+func (s *scene) record() *ticktest.Record {
+	record := s.committed()
+	for _, l := range s.lines(sending) {
+		if strings.HasPrefix(l.Job, "report:") {
+			record.Add(ticktest.Run{Job: "start of " + l.Job, At: l.Tick, Replica: l.from.Name,
+				Began: l.Time})
+		}
+	}
+	return record
+}
+
+// committed returns a run for each message in the inbox, and for each period of usage.
 func (s *scene) committed() *ticktest.Record {
 	record := new(ticktest.Record)
-	rows, err := s.db.Query("SELECT job, tick FROM inbox")
+	rows, err := s.db.Query("SELECT job, tick FROM inbox UNION ALL SELECT 'usage', until FROM usage")
 	s.check(err)
 	for rows.Next() {
 		var run ticktest.Run
@@ -168,17 +181,11 @@ func (s *scene) outcomes(owed map[string]time.Time) map[string][]string {
 
 // judge checks each run in the logs, and prints the counts.
 func (s *scene) judge(owed, changed map[string]time.Time) {
-	var started ticktest.Record
 	for _, l := range s.lines(sending) {
 		if at, ok := changed[l.Job]; ok && l.Time.Sub(at) > staleFor && !l.Tick.Equal(owed[l.Job]) {
 			s.Errorf("changed at %v, but ran at its old time: %s", at, l.text)
 		}
-		// A reminder starts again after a rollback, so judgeCommits checks it.
-		if strings.HasPrefix(l.Job, "report:") {
-			started.Add(ticktest.Run{Job: l.Job, At: l.Tick, Replica: l.from.Name, Began: l.Time})
-		}
 	}
-	started.Once(s)
 	outcomes := s.outcomes(owed)
 	for _, outcome := range []string{ran, reported, both, silent} {
 		count := func(prefix string) int {
@@ -199,11 +206,9 @@ func (s *scene) awaitUsage() {
 	s.await("the owed ticks", func() bool { return s.count("usage WHERE until >= $1", now) > 0 })
 }
 
-// judgeCommits checks that no message was sent twice, and that each tick of the usage job has
-// committed once, in order.
+// judgeCommits checks that each tick of the usage job has committed once, in order.
 func (s *scene) judgeCommits() {
 	s.awaitUsage()
-	s.committed().Once(s)
 	wrong := s.count(`(SELECT *, lag(until) OVER (ORDER BY id) AS previous FROM usage) AS periods
 		WHERE since <> previous OR until <> previous + '1 s'`)
 	fmt.Printf("reports: %d messages; %d periods from %d runs, %d out of sequence\n",

@@ -29,7 +29,7 @@ type scene struct {
 	database *postgres.Server
 	db       *sql.DB
 	replicas [3]*replica
-	group    *replicaproc.Group[line]
+	group    *replicaproc.TestGroup[line]
 }
 
 // A replica has its HTTP address as its name.
@@ -60,7 +60,7 @@ func newScene(t *testing.T) *scene {
 	s.check(err)
 	_, err = s.db.Exec(string(schema))
 	s.check(err)
-	s.binary, s.group = replicaproc.Build(t, "."), replicaproc.ForTest[line](t)
+	s.binary, s.group = replicaproc.Build(t, "."), replicaproc.ForTest[line](t, s.record)
 	s.group.Decode = func(from *replica, text []byte) (line, error) {
 		l := line{from: from, text: string(text)}
 		err := json.Unmarshal(text, &l)

@@ -30,7 +30,7 @@ type cluster struct {
 	nodes  redisproc.Nodes
 	client *redlock.Client
 	ttl    time.Duration
-	group  *replicaproc.Group[event]
+	group  *replicaproc.TestGroup[event]
 
 	interrupted map[string]bool  // the replicas that were killed or frozen
 	hasAttempts func(event) bool // the job has WithAttempts on that replica; nil: none has
@@ -38,9 +38,8 @@ type cluster struct {
 
 // newCluster starts the nodes. The test fails at its end if a tick ran twice.
 func newCluster(t *testing.T, ttl time.Duration) *cluster {
-	c := &cluster{T: t, nodes: redisproc.ForTest(t, 3), ttl: ttl,
-		group: replicaproc.ForTest[event](t), interrupted: map[string]bool{}}
-	t.Cleanup(func() { c.record().Once(t) })
+	c := &cluster{T: t, nodes: redisproc.ForTest(t, 3), ttl: ttl, interrupted: map[string]bool{}}
+	c.group = replicaproc.ForTest[event](t, c.record)
 	cfg := redlock.Config{Addrs: c.nodes.Addrs(), TTL: ttl, NodeTimeout: ttl / 4}
 	var err error
 	if c.client, err = redlock.New(cfg); err != nil {
