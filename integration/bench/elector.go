@@ -53,7 +53,7 @@ func electors(ctx context.Context, r *run) (report.Table, error) {
 	wg.Go(func() { plain, plainErr = electorRow(ctx, "none", r.nodes[:1], first) })
 	takeover, err := electorRow(ctx, "WithTakeover", r.nodes[1:2], first.Add(time.Second),
 		schedule.WithTakeover(30*time.Second))
-	if wg.Wait(); err == nil && plainErr == nil {
+	if wg.Wait(); plain != nil && takeover != nil {
 		t.Add(plain...)
 		t.Add(takeover...)
 	}
@@ -101,7 +101,7 @@ func electorRow(
 	}
 	return []string{name, fixed(float64(total)/healthy.Minutes()/electorServices, 0),
 		millis(stats.Quantile(delays, 0.5)), millis(stats.Quantile(delays, 0.9)),
-		fmt.Sprint(failed), fmt.Sprint(lost), fmt.Sprint(twice)}, nil
+		fmt.Sprint(failed), fmt.Sprint(lost), fmt.Sprint(twice)}, checkRepeats(twice)
 }
 
 // tallyElectors returns the delays under healthy leaders, and counts all ticks without a single run.

@@ -55,6 +55,9 @@ func fleet(ctx context.Context, r *run) (report.Table, error) {
 		return report.Table{}, fmt.Errorf("-dead needs more than %d replicas", fleetPeriods)
 	}
 	results, err := f.measure(ctx, r.nodes.Addrs(), r.progress)
+	for _, period := range results {
+		err = errors.Join(err, checkRepeats(period.repeated))
+	}
 	return f.table(results), err
 }
 

@@ -68,7 +68,15 @@ func ticks(ctx context.Context, r *run) (report.Table, error) {
 	}
 	t.Add(fmt.Sprint(replicas), fmt.Sprint(s.runs), millis(s.p50), millis(s.p99),
 		fixed(cost.scriptCalls/float64(s.runs), 1), fixed(cost.messages/float64(s.runs), 1))
-	return t, nil
+	return t, checkRepeats(s.repeated)
+}
+
+// checkRepeats returns an error unless the number of repeated ticks is zero.
+func checkRepeats(n int) error {
+	if n > 0 {
+		return fmt.Errorf("%d ticks ran twice", n)
+	}
+	return nil
 }
 
 // startScheduler starts a client and a scheduler with default options.

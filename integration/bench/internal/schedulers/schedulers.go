@@ -21,6 +21,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/integration/internal/sleep"
 	"github.com/quorumlock/quorumlock/internal/testing/replicaproc"
+	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 )
 
 const (
@@ -168,16 +169,24 @@ func Measure(ctx context.Context, progress func(string, ...any)) (r Result, err 
 		}
 	}
 	r.rows = tallyRows(services, quietFrom, faultFrom)
-	return r, errors.Join(ctx.Err(), checkOnce(services, quietFrom))
+	return r, errors.Join(ctx.Err(), checkOnce(services))
 }
 
-// checkOnce returns an error for each service in which quorumlock ran a tick twice. For another
-// library, that is only a result.
-func checkOnce(services []*service, from int64) (err error) {
+// checkOnce returns an error for each service in which quorumlock ran a tick twice, even one that
+// the table does not count. For another library, that is only a result.
+func checkOnce(services []*service) (err error) {
+	judged := map[string]string{quorumlock: started, once: committed}
 	for _, s := range services {
-		ours := s.scheduler.library == quorumlock || s.scheduler.library == once
-		if n := count(s.recorded(), from, quietTicks+1+faultTicks).Twice; n > 0 && ours && s.err == nil {
-			err = errors.Join(err, fmt.Errorf("%s, %s: %d ticks ran twice", s.scheduler.name, s.fault, n))
+		var runs ticktest.Record
+		for _, e := range s.recorded() {
+			if e.kind == judged[s.scheduler.library] {
+				runs.Add(ticktest.Run{At: time.Unix(e.tick, 0)})
+			}
+		}
+		var twice ticktest.Faults
+		if runs.Once(&twice); len(twice) > 0 {
+			err = errors.Join(err,
+				fmt.Errorf("%s, %s: %d ticks ran twice", s.scheduler.name, s.fault, len(twice)))
 		}
 	}
 	return err

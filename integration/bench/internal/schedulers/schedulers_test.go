@@ -48,11 +48,14 @@ func TestTicksAreCountedByOutcome(t *testing.T) {
 
 func TestARepeatedTickOfQuorumlockIsAnError(t *testing.T) {
 	t.Parallel()
-	for library, want := range map[string]bool{quorumlock: true, once: true, gocron: false} {
-		s := &service{scheduler: scheduler{library: library},
-			stored: []event{{kind: started, tick: 10}, {kind: started, tick: 10}}}
-		if err := checkOnce([]*service{s}, 10); (err != nil) != want {
-			t.Errorf("%s: got %v, want an error: %v", library, err, want)
+	for c, want := range map[struct{ library, kind string }]bool{
+		{quorumlock, started}: true, {once, committed}: true,
+		{once, started}: false, {gocron, started}: false,
+	} {
+		s := &service{scheduler: scheduler{library: c.library}, err: errors.New("a later failure"),
+			stored: []event{{kind: c.kind, tick: 10}, {kind: c.kind, tick: 10}}}
+		if err := checkOnce([]*service{s}); (err != nil) != want {
+			t.Errorf("%v: got %v, want an error: %v", c, err, want)
 		}
 	}
 }

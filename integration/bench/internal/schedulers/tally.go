@@ -59,7 +59,6 @@ func count(events []event, from int64, ticks int) Tally {
 	lost := func(tick int64) bool {
 		return seen[ended][tick]+seen[committed][tick]+seen[retained][tick] == 0
 	}
-	var runs ticktest.Record
 	for tick := last; tick >= from; tick-- { // a report covers the nearest ticks
 		at := time.Unix(tick, 0)
 		silent := lost(tick) && !reports.Cover(at, false)
@@ -67,17 +66,12 @@ func count(events []event, from int64, ticks int) Tally {
 			continue
 		}
 		counted := cmp.Or(seen[committed][tick], seen[started][tick])
-		for range counted {
-			runs.Add(ticktest.Run{At: at})
-		}
+		t.Twice += oneIf(counted > 1)
 		t.RolledBack += seen[started][tick] - counted
 		t.Lost += oneIf(lost(tick))
 		t.Silent += oneIf(silent)
 		t.Retained += oneIf(seen[retained][tick] > 0)
 	}
-	var twice ticktest.Faults
-	runs.Once(&twice)
-	t.Twice = len(twice)
 	return t
 }
 
