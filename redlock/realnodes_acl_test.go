@@ -23,11 +23,11 @@ func documentedRule(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found := regexp.MustCompile(`(?m)^    user locks .*\n(?:     +.*\n)*`).FindString(string(text))
+	found := regexp.MustCompile(`(?m)^    user locks .*`).FindString(string(text))
 	if found == "" {
 		t.Fatal("docs/redis.md has no rule that begins with \"user locks\"")
 	}
-	return strings.Join(strings.Fields(found), " ")
+	return strings.TrimSpace(found)
 }
 
 // asUser returns the fixture's addresses with the credentials of the ACL user.

@@ -24,8 +24,8 @@ func TestTicksWorkWithDocumentedACL(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rule := regexp.MustCompile(`(?m)^    user locks .*\n(?:     +.*\n)*`).FindString(string(page))
-	server := redisproc.ForTest(t, 1, redisproc.WithACL(strings.Join(strings.Fields(rule), " ")))[0]
+	rule := regexp.MustCompile(`(?m)^    user locks .*`).FindString(string(page))
+	server := redisproc.ForTest(t, 1, redisproc.WithACL(strings.TrimSpace(rule)))[0]
 	c, err := redlock.New(redlock.Config{Addrs: []string{"redis://locks:secret@" + server.Addr()},
 		DisableRestartGuard: true, TTL: time.Minute, NodeTimeout: 10 * time.Second})
 	if err != nil {

@@ -56,8 +56,8 @@ func TestTheSixthExportWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, client := t.Context(), newClient(t, redlocktest.Start(t, 3))
 		export := takeASecond[*redlock.Lock]
-		call := func() error {
-			err := client.DoAny(ctx, redlock.Slots("export", 5), export) // five at a time
+		call := func() (err error) {
+			err = client.DoAny(ctx, redlock.Slots("export", 5), export) // five at a time
 			return err
 		}
 		wantSeconds(t, 1, call, call, call, call, call)

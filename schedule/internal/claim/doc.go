@@ -40,5 +40,5 @@
 // to a majority, so every later claim hears of the pause from at least one node. For late claims,
 // package recovery checks the pause. Manual runs and reruns ignore it.
 //
-// docs/protocol.md describes the messages, and docs/guarantees.md explains why they are safe.
+// docs/protocol.md describes the messages, and docs/design.md explains why they are safe.
 package claim

@@ -30,13 +30,13 @@ func documentedRights(t *testing.T, user, prefix string) string {
 	t.Helper()
 	text, err := os.ReadFile("../../../docs/redis.md")
 	must(t, err)
-	rule := regexp.MustCompile(`(?m)^    user locks .*\n(?:     +.*\n)*`).FindString(string(text))
+	rule := regexp.MustCompile(`(?m)^    user locks .*`).FindString(string(text))
 	if rule == "" {
 		t.Fatal(`docs/redis.md has no rule that begins with "user locks"`)
 	}
 	rule = strings.NewReplacer("user locks", "user "+user, "~", "~"+prefix, "&", "&"+prefix,
 		"+cluster|slots", "", "+cluster|nodes", "").Replace(rule)
-	return strings.Join(strings.Fields(rule), " ")
+	return strings.TrimSpace(rule)
 }
 
 func TestDocumentedPermissionsSuffice(t *testing.T) {

@@ -21,7 +21,9 @@ func main() {
 		log.Fatal(err)
 	}
 	defer client.Close()
-	locker, err := schedule.NewLocker(client)
+	locker, err := schedule.NewLocker(client, schedule.WithMissed(func(e schedule.TickEvent) {
+		log.Printf("%s at %s: %v", e.Tick.Job, e.Tick.At, e.Err) // raise your alert here
+	}))
 	if err != nil {
 		log.Fatal(err)
 	}
