@@ -23,8 +23,9 @@ func TestMain(m *testing.M) { os.Exit(run(m)) }
 func run(m *testing.M) int {
 	// Otherwise go-redis would log every failed dial, and there are many here.
 	redis.SetLogger(discardLogger{})
-	if os.Getenv(workerVariable) != "" {
-		return m.Run() // a history worker has nothing to clean up
+	if config := os.Getenv(workerVariable); config != "" {
+		runWorker(config)
+		return 0
 	}
 	dir, err := os.MkdirTemp("", "integration-")
 	if err == nil {

@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/quorumlock/quorumlock/integration/internal/monotonic"
+	"github.com/quorumlock/quorumlock/internal/testing/child"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -244,14 +244,16 @@ func TestTheCheckerCatchesMutants(t *testing.T) {
 			cmd := exec.CommandContext(t.Context(), m.build(t), "-test.run=^TestMutantScenario$",
 				"-test.v")
 			cmd.Env = append(os.Environ(), scenarioVariable+"="+name)
-			cmd.SysProcAttr = childAttr()
-			runtime.LockOSThread() // see childAttr
-			defer runtime.UnlockOSThread()
-			out, err := cmd.CombinedOutput()
-			if err != nil || !strings.Contains(string(out),
-				resultPrefix+string(porcupine.Illegal)) {
-				t.Errorf("with the mutation: %v, want %q in:\n%s", err,
-					resultPrefix+porcupine.Illegal, out)
+			var out strings.Builder
+			cmd.Stdout, cmd.Stderr = &out, &out
+			p, err := child.Start(cmd)
+			if err != nil {
+				t.Fatal(err)
+			}
+			<-p.Done()
+			want := resultPrefix + string(porcupine.Illegal)
+			if !p.State().Success() || !strings.Contains(out.String(), want) {
+				t.Errorf("with the mutation: %v, want %q in:\n%s", p.State(), want, &out)
 			}
 		})
 	}

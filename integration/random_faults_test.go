@@ -4,14 +4,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"os/exec"
-	"runtime"
 	"strconv"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -19,6 +16,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/integration/internal/monotonic"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
+	"github.com/quorumlock/quorumlock/internal/testing/replicaproc"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -50,17 +48,10 @@ type historyRunner struct {
 	*fixture
 	proxies []Proxies // by process
 	random  *rand.Rand
-	mu      sync.Mutex // guards history and workers
 	history history
-	workers []*workerProcess
 	names   []string
-	readers sync.WaitGroup // the goroutines that read the workers' output
-}
-
-// A workerProcess is one running worker, with several clients.
-type workerProcess struct {
-	cmd   *exec.Cmd
-	stdin interface{ Close() error }
+	group   *replicaproc.Group[entry] // all workers of this history
+	workers [processes]*replicaproc.Replica
 }
 
 const processes, clientsEach = 3, 3
@@ -75,48 +66,10 @@ func (r *historyRunner) spawn(i int) {
 	text, err := json.Marshal(workerConfig{Addrs: r.proxies[i].Addrs(), Names: r.names,
 		Clients: numbers, Seed: r.random.Uint64(), TTL: historyTTL})
 	r.must(err)
-	cmd := exec.Command(os.Args[0], "-test.run=^TestHistoryWorker$")
+	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), workerVariable+"="+string(text))
-	stdin, err := cmd.StdinPipe()
+	r.workers[i], err = r.group.Start(fmt.Sprint("worker ", i), cmd)
 	r.must(err)
-	out, err := cmd.StdoutPipe()
-	r.must(err)
-	cmd.SysProcAttr = childAttr()
-	started := make(chan error)
-	r.readers.Go(func() { r.runWorker(i, &workerProcess{cmd: cmd, stdin: stdin}, out, started) })
-	r.must(<-started)
-}
-
-// runWorker starts the process, sends the outcome on started, and collects its entries until it
-// exits.
-func (r *historyRunner) runWorker(i int, w *workerProcess, out io.Reader, started chan<- error) {
-	// Linux sends the parent-death signal when the forking thread ends, not when the program does.
-	// Keep this thread alive while the worker runs.
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	if err := w.cmd.Start(); err != nil {
-		started <- err
-		return
-	}
-	r.mu.Lock()
-	r.workers[i] = w
-	r.mu.Unlock()
-	started <- nil
-	err := readEntries(out, func(e entry) {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.history.entries = append(r.history.entries, e)
-	})
-	_ = w.cmd.Wait() // it may have been killed
-	if err != nil {
-		r.Error(err)
-	}
-}
-
-func (r *historyRunner) signal(i int, sig syscall.Signal) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.workers[i].cmd.Process.Signal(sig)
 }
 
 // A faultType describes how to start and end one kind of fault.
@@ -180,10 +133,10 @@ var faultTypes = []faultType{
 			return errors.Join(err, other)
 		}, nil},
 	{"a process frozen",
-		func(r *historyRunner, _, p int) error { return r.signal(p, syscall.SIGSTOP) },
-		func(r *historyRunner, _, p int) error { return r.signal(p, syscall.SIGCONT) }},
+		func(r *historyRunner, _, p int) error { return r.workers[p].Freeze() },
+		func(r *historyRunner, _, p int) error { return r.workers[p].Thaw() }},
 	{"a process killed and restarted",
-		func(r *historyRunner, _, p int) error { return r.signal(p, syscall.SIGKILL) },
+		func(r *historyRunner, _, p int) error { return r.workers[p].Kill() },
 		func(r *historyRunner, _, p int) error { r.spawn(p); return nil }},
 }
 
@@ -218,9 +171,7 @@ func (r *historyRunner) inject(ft faultType) {
 		r.must(ft.end(r, node, process))
 	}
 	f.end = monotonic.Now()
-	r.mu.Lock()
 	r.history.faults = append(r.history.faults, f)
-	r.mu.Unlock()
 	r.pause(historyTTL/4, historyTTL)
 }
 
@@ -232,37 +183,29 @@ func (r *historyRunner) pause(minPause, maxPause time.Duration) {
 // record produces one history.
 func (r *historyRunner) record(number int) *history {
 	r.Helper()
-	r.history, r.workers = history{}, make([]*workerProcess, processes)
+	r.history, r.group = history{}, new(replicaproc.Group[entry])
+	defer r.group.Kill()
 	r.names = []string{fmt.Sprintf("h%d/a", number), fmt.Sprintf("h%d/b", number)}
 	for i := range processes {
 		r.spawn(i)
 	}
 	enough := func() bool {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		t := r.history.tally()
-		return t.isMeaningful()
+		r.history.entries = r.group.Events(nil)
+		return r.history.tally().isMeaningful()
 	}
 	order := r.random.Perm(len(faultTypes))
 	for i, end := 0, time.Now().Add(historyTimeout); !enough() && time.Now().Before(end); i++ {
 		r.inject(faultTypes[order[i%len(order)]])
 	}
-	r.stopWorkers()
-	return &r.history
-}
-
-// stopWorkers asks the workers to exit, and kills those that do not.
-func (r *historyRunner) stopWorkers() {
-	r.mu.Lock()
+	var stopping sync.WaitGroup
 	for _, w := range r.workers {
-		if w != nil {
-			w.stdin.Close()
-			// Harmless if it has exited.
-			time.AfterFunc(10*time.Second, func() { _ = w.cmd.Process.Kill() })
-		}
+		stopping.Go(func() { _ = w.Stop(10 * time.Second) }) // a slow worker is killed
 	}
-	r.mu.Unlock()
-	r.readers.Wait()
+	stopping.Wait()
+	r.group.Kill()
+	r.must(r.group.Err())
+	r.history.entries = r.group.Events(nil)
+	return &r.history
 }
 
 // TestHistories checks QUORUMLOCK_HISTORIES histories (6 by default). The seed is QUORUMLOCK_SEED,
@@ -280,7 +223,6 @@ func TestHistories(t *testing.T) {
 		r.must(err)
 		r.proxies = append(r.proxies, proxies)
 	}
-	t.Cleanup(r.stopWorkers) // also if a history is cut short
 	var sum tally
 	for i := range int(count) {
 		h := r.record(i)

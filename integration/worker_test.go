@@ -1,18 +1,16 @@
 package integration
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"log/slog"
 	"math/rand/v2"
 	"os"
-	"strings"
 	"sync"
-	"testing"
 	"time"
 
 	"github.com/quorumlock/quorumlock/integration/internal/monotonic"
@@ -35,40 +33,29 @@ type workerConfig struct {
 
 const workerVariable = "QUORUMLOCK_HISTORY_WORKER"
 
-// TestHistoryWorker is the worker's main function. It returns when standard input is closed, so a
-// worker never outlives the test.
-func TestHistoryWorker(t *testing.T) {
-	text := os.Getenv(workerVariable)
-	if text == "" {
-		return // not a worker of TestHistories
-	}
+// runWorker is the worker's main function. It returns when standard input is closed, so a worker
+// never outlives the test.
+func runWorker(text string) {
 	var cfg workerConfig
 	if err := json.Unmarshal([]byte(text), &cfg); err != nil {
-		t.Fatal(err)
+		log.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		cancel()
 	}()
-	out := bufio.NewWriter(os.Stdout)
-	var writing sync.Mutex
 	write := func(e entry) {
-		line, err := json.Marshal(e)
-		if err != nil {
-			panic(err)
+		if err := json.NewEncoder(os.Stdout).Encode(e); err != nil { // one write, so lines do not mix
+			log.Fatal(err)
 		}
-		writing.Lock()
-		defer writing.Unlock()
-		fmt.Fprintf(out, "entry %s\n", line)
-		out.Flush()
 	}
 	var clients sync.WaitGroup
 	for _, number := range cfg.Clients {
 		client, err := redlock.New(redlock.Config{Addrs: cfg.Addrs, TTL: cfg.TTL,
 			Identity: fmt.Sprint("client ", number), Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
-			t.Fatal(err)
+			log.Fatal(err)
 		}
 		c := &recordingClient{client: client, number: number, names: cfg.Names, write: write,
 			ttl: cfg.TTL, random: rand.New(rand.NewPCG(cfg.Seed, uint64(number)))}
@@ -168,21 +155,4 @@ func (c *recordingClient) idle(ctx context.Context, limit time.Duration) {
 	case <-time.After(time.Duration(c.random.Int64N(int64(limit)))):
 	case <-ctx.Done():
 	}
-}
-
-// readEntries reads a worker's output until it ends.
-func readEntries(out io.Reader, got func(entry)) error {
-	lines := bufio.NewScanner(out)
-	for lines.Scan() {
-		text, ok := strings.CutPrefix(lines.Text(), "entry ")
-		if !ok {
-			continue // output of the testing package
-		}
-		var e entry
-		if err := json.Unmarshal([]byte(text), &e); err != nil {
-			continue // truncated, because the worker was killed
-		}
-		got(e)
-	}
-	return lines.Err()
 }
