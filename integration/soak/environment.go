@@ -63,7 +63,8 @@ func (env *environment) connect(ctx context.Context) error {
 		env.proxies = append(env.proxies, proxies)
 	}
 	// The nodes are new, so they cannot have lost any locks.
-	client, err := redlock.New(redlock.Config{Addrs: env.cluster.Addrs(), TTL: ttl})
+	client, err := redlock.New(redlock.Config{Addrs: env.cluster.Addrs(), TTL: ttl,
+		NodeTimeout: nodeTimeout})
 	if err != nil {
 		return err
 	}

@@ -31,6 +31,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/integration/internal/sleep"
 )
 
 // minDuration leaves time for one fault before the fault-free period at the end.
@@ -167,12 +169,6 @@ func (env *environment) printProgress(ctx context.Context, from, until time.Time
 }
 
 func sleepUntil(ctx context.Context, at time.Time) error {
-	timer := time.NewTimer(time.Until(at))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	sleep.Until(ctx, at)
+	return ctx.Err()
 }
