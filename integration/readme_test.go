@@ -18,7 +18,7 @@ import (
 // readmePeriod is how often the job of the README's first program is due.
 const readmePeriod = 20 * time.Second
 
-var readmeRun = regexp.MustCompile(`(?m)^(.*) sending the invoices$`)
+var readmeRun = regexp.MustCompile(`(?m)^(.*) sending the newsletter$`)
 
 // The program runs as three processes on three nodes. Its leader is killed just before a tick, and a
 // node just before the next one.

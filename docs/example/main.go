@@ -27,7 +27,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	_, err = scheduler.Add("invoices", gocron.DurationJob(10*time.Second), sendInvoices)
+	_, err = scheduler.Add("newsletter", gocron.DurationJob(10*time.Second), sendNewsletter)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -43,8 +43,8 @@ func main() {
 	}
 }
 
-// sendInvoices is the job. ctx is canceled if the job loses its lock or Shutdown times out.
-func sendInvoices(ctx context.Context, tick schedule.Tick) error {
-	log.Printf("sending the invoices of %s, token %d", tick.At.Format(time.TimeOnly), tick.Token)
+// sendNewsletter is the job. ctx is canceled if the job loses its lock or Shutdown times out.
+func sendNewsletter(ctx context.Context, tick schedule.Tick) error {
+	log.Printf("sending the newsletter of %s, token %d", tick.At.Format(time.TimeOnly), tick.Token)
 	return ctx.Err()
 }

@@ -33,7 +33,7 @@ func TestTheReadmeWorksAsTyped(t *testing.T) {
 	before, after, program := readReadme(t)
 	dir, env := t.TempDir(), newUserEnv(t)
 	sh(t, dir, env, before)
-	folder := filepath.Join(dir, "invoices")
+	folder := filepath.Join(dir, "newsletter")
 	save(t, folder, program)
 	sh(t, folder, env, after)
 	sh(t, folder, env, "go list -export .") // fills the build cache for the parallel subtests
@@ -43,7 +43,7 @@ func TestTheReadmeWorksAsTyped(t *testing.T) {
 		p := start(t, folder, env, withNode(t, program, nodes[0]))
 		startedAt := time.Now()
 		p.waitForLine(t, firstRunTimeout, "node is new or restarted")
-		p.waitForLine(t, firstRunTimeout-time.Since(startedAt), "sending the invoices")
+		p.waitForLine(t, firstRunTimeout-time.Since(startedAt), "sending the newsletter")
 		p.interrupt(t)
 		p.waitForExit(t, exitTimeout)
 	})
@@ -65,7 +65,7 @@ func TestTheReadmeWorksAsTyped(t *testing.T) {
 	t.Run("one Ctrl-C stops the program while a job hangs", func(t *testing.T) {
 		t.Parallel()
 		p := start(t, folder, env, withNode(t, hanging, nodes[1]))
-		p.waitForLine(t, firstRunTimeout, "sending the invoices")
+		p.waitForLine(t, firstRunTimeout, "sending the newsletter")
 		p.interrupt(t)
 		p.waitForExit(t, exitTimeout)
 	})
@@ -74,7 +74,7 @@ func TestTheReadmeWorksAsTyped(t *testing.T) {
 		// This variant logs when it has received the first signal.
 		logging := strings.Replace(hanging, "\tstop() //", "\tstop()\n\tlog.Print(\"stopping\") //", 1)
 		p := start(t, folder, env, withNode(t, logging, nodes[2]))
-		p.waitForLine(t, firstRunTimeout, "sending the invoices")
+		p.waitForLine(t, firstRunTimeout, "sending the newsletter")
 		p.interrupt(t)
 		p.waitForLine(t, exitTimeout, "stopping")
 		p.interrupt(t)
@@ -92,7 +92,7 @@ func runElectors(t *testing.T, folder string, env []string) {
 	program := strings.NewReplacer("127.0.0.1:7001", nodes[0].Addr(), "127.0.0.1:7002",
 		nodes[1].Addr(), "127.0.0.1:7003", nodes[2].Addr()).Replace(string(source))
 	leader := start(t, folder, env, program)
-	leader.waitForLine(t, firstRunTimeout, "sending the invoices")
+	leader.waitForLine(t, firstRunTimeout, "sending the newsletter")
 	standby := start(t, folder, env, program)
 	if err := nodes[0].Kill(); err != nil {
 		t.Fatal(err)
@@ -104,7 +104,7 @@ func runElectors(t *testing.T, folder string, env []string) {
 	for len(standby.lines) > 0 { // only a later run counts
 		<-standby.lines
 	}
-	standby.waitForLine(t, firstRunTimeout, "sending the invoices")
+	standby.waitForLine(t, firstRunTimeout, "sending the newsletter")
 	standby.interrupt(t)
 	standby.waitForExit(t, exitTimeout)
 }

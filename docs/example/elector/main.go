@@ -34,7 +34,7 @@ func main() {
 		log.Fatal(err)
 	}
 	_, err = scheduler.NewJob(gocron.CronJob("*/20 * * * * *", true),
-		gocron.NewTask(func() { log.Print("sending the invoices") }))
+		gocron.NewTask(func() { log.Print("sending the newsletter") }))
 	if err != nil {
 		log.Fatal(err)
 	}
