@@ -28,9 +28,8 @@ var quorumMutants = []Mutant{
 		File:    "quorum/outcome.go",
 		Old:     "Started: a.started,",
 		New:     "Started: a.engine().settings.Clock.Now(),",
-		Package: "./internal/testing/sim",
-		Run:     "^TestSchedules$",
-		Env:     shortRun,
+		Package: "./redlock",
+		Run:     "^TestSpecStep1ValidityCountsFromTheStart$",
 	},
 	{
 		Name:    "unsent acquires are withdrawn despite a minimum hold",
