@@ -59,12 +59,15 @@ func (w *waiter) lock(ctx context.Context, o lockOptions) (*Lock, error) {
 	won := false
 	defer func() { w.close(won) }()
 	var holder *bridge.Holder
+	var holderToken string
 	for askedAt := calledAt; ; askedAt = time.Now() {
 		l, err := c.withSlot(ctx, name, window.Wait{}, func() (*Lock, error) {
 			return c.try(ctx, name, o, w, calledAt, time.Now().Add(c.tryTimeout(o)))
 		})
 		if won = err == nil; won {
-			l.predecessor = holder
+			if l.predecessor = holder; holder != nil && w.sub != nil {
+				holder.Released = w.sub.SawRelease(holderToken)
+			}
 			return l, nil
 		}
 		var round *RoundError
@@ -79,6 +82,7 @@ func (w *waiter) lock(ctx context.Context, o lockOptions) (*Lock, error) {
 		}
 		if errors.Is(round, ErrHeld) && !w.isYielding() {
 			holder = &bridge.Holder{Identity: round.Holder, Expires: askedAt.Add(round.Remaining)}
+			holderToken = w.lastOutcome.Holder
 		}
 		c.queues.setLast(name, round)
 		w.reportBlocked(round)

@@ -140,7 +140,8 @@ func (e *Elector) logTakeover(lock *redlock.Lock) {
 		return
 	}
 	log = log.With("previous", safetext.Text(previous.Identity))
-	if time.Until(previous.Expires) > e.ttl/100 { // the keys expire at slightly different times
+	// The keys expire at slightly different times.
+	if previous.Released || time.Until(previous.Expires) > e.ttl/100 {
 		log.Info("schedule: took over as leader; the previous leader stepped down")
 		return
 	}

@@ -415,3 +415,26 @@ func TestManyTermsBetweenTwoTicksCostNone(t *testing.T) {
 		e.want(2, "")
 	})
 }
+
+// A standby does not see renewals, so it expects the lease to expire at the time that it last read.
+func TestACloseNearTheExpectedExpiryCausesNoWarning(t *testing.T) {
+	t.Parallel()
+	for early := time.Duration(0); early <= 6*time.Millisecond; early += 2 * time.Millisecond {
+		inElection(t, early.String(), func(e *election) {
+			e.opts = []ElectorOption{WithLeaseTTL(600 * time.Millisecond)} // below the standby's pause
+			leader := e.join()
+			time.Sleep(50 * time.Millisecond) // between two renewals
+			client, err := e.nodes.Client(e.config)
+			e.ok(err)
+			standby, err := NewElector(client, "cron", e.opts...)
+			e.ok(err)
+			defer standby.Close()
+			seen, err := standby.Leader(e.Context())
+			e.ok(err)
+			time.Sleep(seen.Remaining - early)
+			e.ok(leader.Close())
+			time.Sleep(time.Second)
+			e.want(0, "stepped down")
+		})
+	}
+}
