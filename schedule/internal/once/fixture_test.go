@@ -50,6 +50,7 @@ type service struct {
 	pool    chan struct{} // the connections; nil: no limit
 	hook    func(ctx context.Context, job string, advance func() error) error
 	options []schedule.Option
+	slowBy  time.Duration // of each Load
 
 	loads, lookups, transactions atomic.Int64
 
@@ -275,6 +276,7 @@ func (s *service) Load(
 		s.Errorf("got a Load of %d jobs, want at most 500", len(initial))
 	}
 	err = s.query(ctx, &s.loads, func() error {
+		claim.Sleep(ctx, s.slowBy)
 		found, err = s.store.Load().Load(ctx, initial)
 		return err
 	})

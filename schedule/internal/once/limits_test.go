@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-co-op/gocron/v2"
+
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -113,6 +115,41 @@ func TestTickCostsOneTransactionAndAtMostOneQuery(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestJobsThatRunDuringTheIdleLoadShareALaterOne(t *testing.T) {
+	const jobs = 50
+	inBubble(t, func(s *service) {
+		s.options = []schedule.Option{schedule.WithConcurrency(jobs)}
+		for i := range time.Duration(jobs) { // the idle load is at a random time in any ten minutes
+			s.define(s.added, fmt.Sprint(i), every(30), takes(11*time.Minute+i*10*time.Millisecond, nil),
+				schedule.WithTimeout(time.Hour))
+		}
+		s.start(1)
+		until(40.9)
+		before := s.loads.Load()
+		until(41.5)
+		for name := range s.added {
+			s.wantCommits(name, 30)
+		}
+		if got := s.loads.Load() - before; got < 1 || got > 2 {
+			s.Errorf("got %d loads, want the late one and at most the next idle load", got)
+		}
+	})
+}
+
+func TestTickThatFallsDueDuringTheIdleLoadNeedsNoOther(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.slowBy = 4 * time.Second
+		s.define(s.added, "bill", gocron.DurationJob(s.slowBy), nil)
+		s.start(1)
+		until(1)
+		before := s.loads.Load()
+		until(31)
+		if got := s.loads.Load() - before; got < 2 || got > 4 {
+			s.Errorf("got %d loads in 30 minutes, want one in about ten", got)
+		}
+	})
 }
 
 func TestJobWithoutTheOptionNeverUsesTheStore(t *testing.T) {

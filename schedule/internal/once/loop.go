@@ -29,6 +29,7 @@ type loop struct {
 	inStep   bool      // see the package comment
 	justRead bool      // the last step has loaded or moved the checkpoint, and has not waited
 	reloadAt time.Time // when to load a job that owes nothing
+	delayed  bool      // delayIdleLoad has moved reloadAt
 	settled  time.Time // the history agrees that this tick has committed
 
 	ownToken  uint64 // of the run that the last step has committed, or 0
@@ -49,14 +50,17 @@ func (l *loop) step(ctx context.Context) time.Time {
 	f := l.facts(script.Pause{}, ledger.Runs{})
 	d := decide(f)
 	if !l.inStep && !l.justRead || d.action == rest && !f.now.Before(l.reloadAt) {
-		if l.inStep = false; !l.reload(ctx) {
+		if !l.reload(ctx) {
+			l.inStep = false
 			if _, loaded := l.checkpoint(); loaded && d.action == rest {
 				return earlier(f.plan.due(d.at), f.now.Add(maxPoll)) // the idle groups stay apart
 			}
 			return f.now.Add(2 * minPoll).Round(minPoll)
 		}
+		known := f.checkpoint
 		f = l.facts(script.Pause{}, ledger.Runs{})
 		d = decide(f)
+		l.inStep = l.inStep && f.checkpoint.equal(known) // a tick may have become due meanwhile
 	}
 	l.justRead = false
 	l.explainMove(ctx)
@@ -190,14 +194,24 @@ func (l *loop) reload(ctx context.Context) bool {
 	if err == errClock || err == errNoQuorum {
 		l.noteProblem(l.plan().initial().Next, ledger.OwedByNodes, err.Error())
 	}
-	l.reloadAt = l.driver.idle.nextLoad(l.group, l.now())
+	l.reloadAt, l.delayed = l.driver.idle.nextLoad(l.group, l.now()), false
 	return err == nil
+}
+
+// delayIdleLoad is called after a commit. If the job has missed its group's load during the tick,
+// it waits a few seconds for other such jobs, which would otherwise each load alone. It waits only
+// once, because a frequent job may be busy again by then.
+func (l *loop) delayIdleLoad() {
+	if now := l.now(); !l.delayed && !now.Before(l.reloadAt) {
+		l.reloadAt, l.delayed = now.Truncate(minPoll).Add(minPoll), true
+	}
 }
 
 // follow moves the copy past a tick that another replica has committed.
 func (l *loop) follow(at time.Time) time.Time {
 	l.remember(l.plan().through(at))
 	l.settled = at
+	l.delayIdleLoad()
 	return atOnce
 }
 

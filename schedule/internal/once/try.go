@@ -126,6 +126,7 @@ func (l *loop) run(
 	}
 	if l.justRead = true; err == nil {
 		l.settled, l.ownToken = t.At, token
+		l.delayIdleLoad()
 		return atOnce
 	}
 	l.inStep = false
