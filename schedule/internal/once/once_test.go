@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -169,11 +168,14 @@ func TestEditedCheckpointIsObeyed(t *testing.T) {
 func TestDeletedCheckpointRepeatsNothing(t *testing.T) {
 	inBubble(t, func(s *service) {
 		s.define(s.added, "bill", every(1), nil)
-		s.start(1)
 		// The idle load has a random time. If it found the deletion first, no tick would be given up.
-		time.Sleep(time.Until(minute(3)) - time.Nanosecond)
-		synctest.Wait()
-		s.store.Store(checkpointtest.New())
+		s.hook = func(_ context.Context, _ string, advance func() error) error {
+			if s.transactions.Load() == 3 {
+				s.store.Store(checkpointtest.New())
+			}
+			return advance()
+		}
+		s.start(1)
 		until(4.5)
 		if calls := s.callsOf("bill"); len(calls) < 3 || !calls[2].At.After(minute(2)) {
 			s.Errorf("got %+v, want only later ticks", calls)

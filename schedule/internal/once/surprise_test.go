@@ -51,9 +51,13 @@ func TestFailoverThatLosesNewCheckpointsLosesNoTick(t *testing.T) {
 func TestCommitOfAnotherServiceIsNoSuccess(t *testing.T) {
 	inBubble(t, func(s *service) {
 		s.define(s.added, "bill", every(1), nil)
+		s.hook = func(_ context.Context, job string, advance func() error) error {
+			if s.transactions.Load() == 1 { // an idle load could find an earlier edit
+				s.store.Load().Set(job, schedule.Checkpoint{Done: minute(1), Next: minute(2)})
+			}
+			return advance()
+		}
 		r := s.start(1)
-		until(0.99)
-		s.store.Load().Set("bill", schedule.Checkpoint{Done: minute(1), Next: minute(2)})
 		until(2.5)
 		s.wantCommits("bill", 2)
 		s.wantFate("bill", 1, schedule.FateFailed)
