@@ -48,7 +48,6 @@ type Subscription struct {
 	lastRelease     string      // owner token of the last release that a node reported
 	previousRelease string      // that of the release before; notifications about it are stale
 	notifiedBy      vote.Set    // nodes that notified this client as the first after the last release
-	handedOverBy    string      // owner token of the last release for which a majority did so
 	heads           []head      // by node, because the queues can differ
 	ahead           int         // clients ahead in the queue at the last refusal
 	wakeTimer       *time.Timer // sends absent to freed; nil if not set
@@ -107,14 +106,6 @@ func (sub *Subscription) Ready() <-chan struct{} { return sub.ready }
 // Freed returns a channel that receives a value when the client should try for the lock. The value
 // is for Claim.Absent: the client that was notified first and did not respond, or "".
 func (sub *Subscription) Freed() <-chan string { return sub.freed }
-
-// SawRelease reports whether a majority of the nodes has notified this client, as the first in the
-// queue, that the holder with the owner token has released the lock.
-func (sub *Subscription) SawRelease(token string) bool {
-	sub.all.mu.Lock()
-	defer sub.all.mu.Unlock()
-	return token != "" && sub.handedOverBy == token
-}
 
 // Leave removes the client from the nodes' wait queues, which would otherwise keep the lock for it.
 // last is the outcome of its last attempt. Leave does not block, and does not retry: a stale entry
@@ -199,7 +190,6 @@ func (sub *Subscription) onRelease(i int, position, first, since, release string
 	sub.notifiedBy |= 1 << i
 	switch sub.notifiedBy.Len() {
 	case sub.all.engine.Quorum():
-		sub.handedOverBy = release
 		sub.wakeAfter(0, "")
 	case 1:
 		sub.wakeAfter(min(notifyGrace, left), "")

@@ -3,9 +3,11 @@ package redlock
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/window"
 )
 
@@ -38,6 +40,9 @@ func (c *Client) Lock(ctx context.Context, name string, opts ...LockOption) (*Lo
 // waitFor is Lock without the argument checks.
 func (c *Client) waitFor(ctx context.Context, name string, o lockOptions) (*Lock, error) {
 	w := waiter{client: c, name: name, calledAt: time.Now()}
+	if strings.HasPrefix(name, keyspace.Lease) {
+		w.lead = o.ttl / 10
+	}
 	return w.lock(ctx, o)
 }
 
@@ -59,15 +64,12 @@ func (w *waiter) lock(ctx context.Context, o lockOptions) (*Lock, error) {
 	won := false
 	defer func() { w.close(won) }()
 	var holder *bridge.Holder
-	var holderToken string
 	for askedAt := calledAt; ; askedAt = time.Now() {
 		l, err := c.withSlot(ctx, name, window.Wait{}, func() (*Lock, error) {
 			return c.try(ctx, name, o, w, calledAt, time.Now().Add(c.tryTimeout(o)))
 		})
 		if won = err == nil; won {
-			if l.predecessor = holder; holder != nil && w.sub != nil {
-				holder.Released = w.sub.SawRelease(holderToken)
-			}
+			l.predecessor = holder
 			return l, nil
 		}
 		var round *RoundError
@@ -82,7 +84,6 @@ func (w *waiter) lock(ctx context.Context, o lockOptions) (*Lock, error) {
 		}
 		if errors.Is(round, ErrHeld) && !w.isYielding() {
 			holder = &bridge.Holder{Identity: round.Holder, Expires: askedAt.Add(round.Remaining)}
-			holderToken = w.lastOutcome.Holder
 		}
 		c.queues.setLast(name, round)
 		w.reportBlocked(round)

@@ -45,6 +45,10 @@ type waiter struct {
 	yieldedAt    int            // clients ahead, if the last wait lasted for an earlier waiter's head start
 	selfWait     selfWait
 
+	// lead is set for an Elector's lease. The waiter asks this long before the keys are to expire,
+	// and so sees each renewal in time. Otherwise a release at that time would look like an expiry.
+	lead time.Duration
+
 	// onBlocked is set if the call waits for other names too. It is called before each wait, with
 	// the nodes' last answer or nil.
 	onBlocked func(*RoundError)
@@ -166,6 +170,9 @@ func (w *waiter) nextDelay(last *RoundError) time.Duration {
 	d := w.pause
 	if held {
 		d -= rand.N(d / 4)
+		if last.Remaining > 2*w.lead {
+			d = min(d, last.Remaining-w.lead)
+		}
 	}
 	if last.Remaining > 0 || held {
 		// If the lock is held with no time left, the key expires within this millisecond. Take the

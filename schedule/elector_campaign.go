@@ -140,8 +140,7 @@ func (e *Elector) logTakeover(lock *redlock.Lock) {
 		return
 	}
 	log = log.With("previous", safetext.Text(previous.Identity))
-	// The keys expire at slightly different times.
-	if previous.Released || time.Until(previous.Expires) > e.ttl/100 {
+	if time.Until(previous.Expires) > e.ttl/100 { // the keys expire at slightly different times
 		log.Info("schedule: took over as leader; the previous leader stepped down")
 		return
 	}

@@ -416,10 +416,10 @@ func TestManyTermsBetweenTwoTicksCostNone(t *testing.T) {
 	})
 }
 
-// A standby does not see renewals, so it expects the lease to expire at the time that it last read.
+// The leader renews its lease, and releases it at the expiry that the standby has read before.
 func TestACloseNearTheExpectedExpiryCausesNoWarning(t *testing.T) {
 	t.Parallel()
-	for early := time.Duration(0); early <= 6*time.Millisecond; early += 2 * time.Millisecond {
+	for early := -time.Millisecond; early <= 5*time.Millisecond; early += 2 * time.Millisecond {
 		inElection(t, early.String(), func(e *election) {
 			e.opts = []ElectorOption{WithLeaseTTL(600 * time.Millisecond)} // below the standby's pause
 			leader := e.join()
@@ -437,4 +437,21 @@ func TestACloseNearTheExpectedExpiryCausesNoWarning(t *testing.T) {
 			e.want(0, "stepped down")
 		})
 	}
+}
+
+func TestTheReleaseOfALostLeaseStillCausesTheWarning(t *testing.T) {
+	t.Parallel()
+	inElection(t, "just before the keys expire", func(e *election) {
+		leader, standby := e.join(), e.join()
+		time.Sleep(20 * time.Second)
+		e.cut(leader)
+		seen, err := standby.Leader(e.Context())
+		e.ok(err)
+		time.Sleep(seen.Remaining - 40*time.Millisecond)
+		for _, n := range e.nodes.Nodes() {
+			n.Heal()
+		}
+		time.Sleep(time.Second)
+		e.want(0, "after the lease expired")
+	})
 }

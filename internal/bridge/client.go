@@ -77,7 +77,6 @@ type Access struct {
 type Holder struct {
 	Identity string
 	Expires  time.Time // when its keys were to expire, at the earliest
-	Released bool      // the nodes have announced its release; they do not always
 }
 
 // A Failure says why a step did not get a majority. All fields are optional.
