@@ -41,7 +41,7 @@ func (c *Client) Lock(ctx context.Context, name string, opts ...LockOption) (*Lo
 func (c *Client) waitFor(ctx context.Context, name string, o lockOptions) (*Lock, error) {
 	w := waiter{client: c, name: name, calledAt: time.Now()}
 	if strings.HasPrefix(name, keyspace.Lease) {
-		w.lead = o.ttl / 10
+		w.askEarlyBy = o.ttl / 10
 	}
 	return w.lock(ctx, o)
 }

@@ -45,9 +45,9 @@ type waiter struct {
 	yieldedAt    int            // clients ahead, if the last wait lasted for an earlier waiter's head start
 	selfWait     selfWait
 
-	// lead is set for an Elector's lease. The waiter asks this long before the keys are to expire,
-	// and so sees each renewal in time. Otherwise a release at that time would look like an expiry.
-	lead time.Duration
+	// askEarlyBy is set for an Elector's lease. The waiter asks this long before the keys are to
+	// expire, and sees whether they were renewed. Otherwise a release could look like an expiry.
+	askEarlyBy time.Duration
 
 	// onBlocked is set if the call waits for other names too. It is called before each wait, with
 	// the nodes' last answer or nil.
@@ -170,8 +170,9 @@ func (w *waiter) nextDelay(last *RoundError) time.Duration {
 	d := w.pause
 	if held {
 		d -= rand.N(d / 4)
-		if last.Remaining > 2*w.lead {
-			d = min(d, last.Remaining-w.lead)
+		// Ask early only once for each expiry, and never during the head start of an earlier waiter.
+		if last.Remaining > 2*w.askEarlyBy && !w.isYielding() {
+			d = min(d, last.Remaining-w.askEarlyBy)
 		}
 	}
 	if last.Remaining > 0 || held {
