@@ -168,8 +168,16 @@ func TestOnlySentinelsClusterClientNeedsNoHashTag(t *testing.T) {
 			peer.WriteLen(0)
 		}
 	}))
+	// Close does not stop this client's subscription to the sentinel. It would keep dialing the port,
+	// which a server of another test may have by then.
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if t.Context().Err() != nil {
+			return nil, redis.ErrClosed
+		}
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}
 	failover := redis.NewFailoverClusterClient(&redis.FailoverOptions{MasterName: "main",
-		SentinelAddrs: []string{sentinel.Addr()}})
+		SentinelAddrs: []string{sentinel.Addr()}, Dialer: dial})
 	sharded := redis.NewClusterClient(&redis.ClusterOptions{
 		ClusterSlots: func(context.Context) ([]redis.ClusterSlot, error) { return nil, nil }})
 	for rdb, want := range map[*redis.ClusterClient]error{
