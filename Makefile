@@ -41,5 +41,5 @@ deps: ## test with the latest gocron, go-redis and redsync
 	@.ci/deps
 
 promise: ## check compatibility with released versions; RELEASE=v1.2.3 records a release first
-	@[ -z "$(RELEASE)" ] || go run ./internal/testing/promise/record "$(RELEASE)"
+	@[ -z "$(RELEASE)" ] || go run ./internal/testing/promise/record "$(RELEASE)" $(COMMIT)
 	go test -count=1 ./internal/testing/promise

@@ -1,7 +1,8 @@
 // Command record creates the directory of a release in internal/testing/promise/testdata. Its
-// argument is a commit or tag. It records the release's exported API, its operator-facing names
-// (surface.txt), and the data that a crashed service leaves on three nodes. It needs git and
-// redis-server and takes two to three minutes. Run it in the root of the repository.
+// arguments are the version and, if the version has no tag, its commit. It records the release's
+// exported API, its operator-facing names (surface.txt), and the data that a crashed service leaves
+// on three nodes. It needs git and redis-server and takes two to three minutes. Run it in the root
+// of the repository.
 package main
 
 import (
@@ -23,17 +24,17 @@ const here = "internal/testing/promise"
 func main() {
 	log.SetFlags(0)
 	log.SetPrefix("make promise: ")
-	if len(os.Args) != 2 || os.Args[1] == "" {
-		log.Fatal("name the release, a commit or tag: make promise RELEASE=v1.2.3")
+	if len(os.Args) < 2 || len(os.Args) > 3 || !strings.HasPrefix(os.Args[1], "v") {
+		log.Fatal("name the version: make promise RELEASE=v1.2.3, with COMMIT=... if it has no tag")
 	}
-	if err := record(os.Args[1]); err != nil {
+	if err := record(os.Args[1], os.Args[len(os.Args)-1]); err != nil {
 		log.Fatal(err)
 	}
 }
 
 // record creates the directory of a release. It leaves nothing behind if it fails, and never
 // changes an existing directory.
-func record(release string) error {
+func record(release, commit string) error {
 	dir := filepath.Join(here, "testdata", release)
 	if _, err := os.Stat(dir); err == nil {
 		return fmt.Errorf("%s already exists; a recorded release must not change", dir)
@@ -47,7 +48,7 @@ func record(release string) error {
 	if err := errors.Join(os.Mkdir(checkout, 0o700), os.Mkdir(staging, 0o700)); err != nil {
 		return err
 	}
-	if err := extract(release, checkout); err != nil {
+	if err := extract(commit, checkout); err != nil {
 		return err
 	}
 	program := filepath.Join(work, "program")
@@ -70,11 +71,11 @@ func record(release string) error {
 	return os.Rename(filepath.Join(dir, "names.go"), filepath.Join(here, "testdata", "names.go"))
 }
 
-// extract puts the files of a release into a directory.
-func extract(release, checkout string) error {
+// extract puts the files of a commit into a directory.
+func extract(commit, checkout string) error {
 	archive := checkout + ".tar"
 	for _, args := range [][]string{
-		{"git", "archive", "--output", archive, release},
+		{"git", "archive", "--output", archive, commit},
 		{"tar", "-xf", archive, "-C", checkout},
 	} {
 		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {

@@ -1,18 +1,21 @@
 package main
 
-// All that e8ea8293 exported, with the types it had.
+// All that v0.6.0 exported, with the types it had.
 
 import (
 	context "context"
 	database_sql "database/sql"
 	github_com_go_co_op_gocron_v2 "github.com/go-co-op/gocron/v2"
 	github_com_go_redsync_redsync_v4_redis "github.com/go-redsync/redsync/v4/redis"
+	github_com_jackc_pgx_v5 "github.com/jackc/pgx/v5"
+	github_com_jackc_pgx_v5_pgxpool "github.com/jackc/pgx/v5/pgxpool"
 	redlock "github.com/quorumlock/quorumlock/redlock"
 	redlock_redlocktest "github.com/quorumlock/quorumlock/redlock/redlocktest"
 	redlock_redsyncpool "github.com/quorumlock/quorumlock/redlock/redsyncpool"
 	schedule "github.com/quorumlock/quorumlock/schedule"
 	schedule_checkpointtest "github.com/quorumlock/quorumlock/schedule/checkpointtest"
 	schedule_otelquorumlock "github.com/quorumlock/quorumlock/schedule/otelquorumlock"
+	schedule_pgxcheckpoint "github.com/quorumlock/quorumlock/schedule/pgxcheckpoint"
 	schedule_sqlcheckpoint "github.com/quorumlock/quorumlock/schedule/sqlcheckpoint"
 	schedule_status "github.com/quorumlock/quorumlock/schedule/status"
 	github_com_redis_go_redis_v9 "github.com/redis/go-redis/v9"
@@ -34,6 +37,7 @@ var _ time.Duration = schedule.DefaultGuard
 var _ time.Duration = schedule.DefaultSpacing
 var _ schedule.Fate = schedule.FateDone
 var _ schedule.Fate = schedule.FateFailed
+var _ schedule.Fate = schedule.FateGivenUp
 var _ schedule.Fate = schedule.FateLost
 var _ schedule.Fate = schedule.FateMissed
 var _ schedule.Fate = schedule.FateOpen
@@ -132,12 +136,18 @@ var _ = redlock.Status{Remaining: *new(time.Duration)}
 var _ = redlock.Status{Token: *new(uint64)}
 var _ = redlock.Status{Votes: *new(int)}
 var _ = redlock.Status{Waiters: *new(int)}
+var _ = redlock.WaitError{Larger: *new(time.Duration)}
+var _ = redlock.WaitError{Left: *new(time.Duration)}
+var _ = redlock.WaitError{Own: *new(time.Duration)}
+var _ = redlock.WaitError{Stepped: *new(bool)}
 var _ = schedule.CheckResult{Description: *new(string)}
 var _ = schedule.CheckResult{Next: *new([]time.Time)}
 var _ = schedule.CheckResult{Warnings: *new([]string)}
 var _ = schedule.Checkpoint{Done: *new(time.Time)}
 var _ = schedule.Checkpoint{Next: *new(time.Time)}
+var _ = schedule.History{ExactlyOnce: *new(bool)}
 var _ = schedule.History{Job: *new(string)}
+var _ = schedule.History{OwedTicks: *new(int)}
 var _ = schedule.History{Pause: *new(schedule.PauseRecord)}
 var _ = schedule.History{Since: *new(time.Time)}
 var _ = schedule.History{Ticks: *new([]schedule.TickRecord)}
@@ -147,6 +157,7 @@ var _ = schedule.Job{Options: *new([]schedule.JobOption)}
 var _ = schedule.Job{Run: *new(func(context.Context, schedule.Tick) error)}
 var _ = schedule.Job{Since: *new(time.Time)}
 var _ = schedule.Job{When: *new(github_com_go_co_op_gocron_v2.JobDefinition)}
+var _ = schedule.JobInfo{CheckpointWarning: *new(string)}
 var _ = schedule.JobInfo{ExactlyOnce: *new(bool)}
 var _ = schedule.JobInfo{Name: *new(string)}
 var _ = schedule.JobInfo{Next: *new(time.Time)}
@@ -158,8 +169,10 @@ var _ = schedule.JobInfo{OwedTicks: *new(int)}
 var _ = schedule.JobInfo{Running: *new(bool)}
 var _ = schedule.JobInfo{Schedule: *new(string)}
 var _ = schedule.JobInfo{Tags: *new([]string)}
+var _ = schedule.JobRecord{ExactlyOnce: *new(bool)}
 var _ = schedule.JobRecord{Last: *new(schedule.TickRecord)}
 var _ = schedule.JobRecord{Name: *new(string)}
+var _ = schedule.JobRecord{OwedTicks: *new(int)}
 var _ = schedule.JobRecord{Pause: *new(schedule.PauseRecord)}
 var _ = schedule.JobRecord{Schedule: *new(string)}
 var _ = schedule.JobRecord{Seen: *new(time.Time)}
@@ -197,17 +210,23 @@ var _ = schedule.TickRecord{DroppedBy: *new(string)}
 var _ = schedule.TickRecord{Err: *new(string)}
 var _ = schedule.TickRecord{FailedCalls: *new(int)}
 var _ = schedule.TickRecord{Fate: *new(schedule.Fate)}
+var _ = schedule.TickRecord{GivenUp: *new(time.Time)}
 var _ = schedule.TickRecord{NextRetry: *new(time.Time)}
 var _ = schedule.TickRecord{Nodes: *new(int)}
+var _ = schedule.TickRecord{Owed: *new(bool)}
 var _ = schedule.TickRecord{Replica: *new(string)}
 var _ = schedule.TickRecord{Tick: *new(schedule.Tick)}
 var _ = schedule.TickRecord{Took: *new(time.Duration)}
 var _ = schedule.TickRecord{Waiting: *new(bool)}
 var _ = schedule.TickRecord{WaitsForRun: *new(bool)}
+var _ = schedule_pgxcheckpoint.Config{Isolation: *new(github_com_jackc_pgx_v5.TxIsoLevel)}
+var _ = schedule_pgxcheckpoint.Config{Table: *new(string)}
+var _ = schedule_sqlcheckpoint.Config{Begin: *new(any)}
 var _ = schedule_sqlcheckpoint.Config{Dialect: *new(schedule_sqlcheckpoint.Dialect)}
 var _ = schedule_sqlcheckpoint.Config{Isolation: *new(database_sql.IsolationLevel)}
 var _ = schedule_sqlcheckpoint.Config{Table: *new(string)}
 var _ func(cfg redlock.Config) (*redlock.Client, error) = redlock.New
+var _ func(name string, n int) []string = redlock.Slots
 var _ func(d time.Duration) redlock.LockOption = redlock.WithMaxHold
 var _ func(d time.Duration) redlock.LockOption = redlock.WithMinHold
 var _ func(ttl time.Duration) redlock.LockOption = redlock.WithTTL
@@ -256,6 +275,7 @@ var _ func(d time.Duration) schedule.JobOption = schedule.WithSpread
 var _ func(t time.Time) schedule.JobOption = schedule.WithStartAt
 var _ func(t time.Time) schedule.JobOption = schedule.WithStopAt
 var _ func(tags ...string) schedule.JobOption = schedule.WithTags
+var _ func(limit time.Duration) schedule.ElectorOption = schedule.WithTakeover
 var _ func(d time.Duration) schedule.JobOption = schedule.WithTimeout
 var _ func(zone *time.Location) schedule.JobOption = schedule.WithZone
 var _ func() *schedule_checkpointtest.Store = schedule_checkpointtest.New
@@ -265,6 +285,8 @@ var _ func(logger *log_slog.Logger) schedule_otelquorumlock.Option = schedule_ot
 var _ func(provider go_opentelemetry_io_otel_metric.MeterProvider) schedule_otelquorumlock.Option = schedule_otelquorumlock.WithMeterProvider
 var _ func(provider go_opentelemetry_io_otel_trace.TracerProvider) schedule_otelquorumlock.Option = schedule_otelquorumlock.WithTracerProvider
 var _ func() schedule_otelquorumlock.Option = schedule_otelquorumlock.WithoutErrors
+var _ func(pool *github_com_jackc_pgx_v5_pgxpool.Pool, c schedule_pgxcheckpoint.Config) (*schedule_sqlcheckpoint.Store, error) = schedule_pgxcheckpoint.New
+var _ func(ctx context.Context) github_com_jackc_pgx_v5.Tx = schedule_pgxcheckpoint.Tx
 var _ func(db *database_sql.DB, c schedule_sqlcheckpoint.Config) (*schedule_sqlcheckpoint.Store, error) = schedule_sqlcheckpoint.New
 var _ func(ctx context.Context) *database_sql.Tx = schedule_sqlcheckpoint.Tx
 var _ func(s *schedule.Scheduler) net_http.Handler = schedule_status.Health
@@ -280,9 +302,11 @@ var _ func(*redlock.Client) time.Duration = (*redlock.Client).ClockOffset
 var _ func(*redlock.Client) error = (*redlock.Client).Close
 var _ func(*redlock.Client, context.Context, string, func(context.Context, *redlock.Lock) error, ...redlock.LockOption) error = (*redlock.Client).Do
 var _ func(*redlock.Client, context.Context, []string, func(context.Context, []*redlock.Lock) error, ...redlock.LockOption) error = (*redlock.Client).DoAll
+var _ func(*redlock.Client, context.Context, []string, func(context.Context, *redlock.Lock) error, ...redlock.LockOption) error = (*redlock.Client).DoAny
 var _ func(*redlock.Client, context.Context, string) (redlock.Status, error) = (*redlock.Client).Inspect
 var _ func(*redlock.Client, context.Context) ([]redlock.NodeList, error) = (*redlock.Client).Lists
 var _ func(*redlock.Client, context.Context, string, ...redlock.LockOption) (*redlock.Lock, error) = (*redlock.Client).Lock
+var _ func(*redlock.Client, context.Context, []string, ...redlock.LockOption) (*redlock.Lock, error) = (*redlock.Client).LockAny
 var _ func(*redlock.Client, context.Context) []redlock.NodeStatus = (*redlock.Client).Nodes
 var _ func(*redlock.Client) string = (*redlock.Client).Prefix
 var _ func(*redlock.Client, context.Context, string, ...redlock.LockOption) (*redlock.Lock, error) = (*redlock.Client).Resume
@@ -291,6 +315,7 @@ var _ func(*redlock.Client) string = (*redlock.Client).String
 var _ func(*redlock.Client, context.Context, string, func(context.Context, *redlock.Lock) error, ...redlock.LockOption) error = (*redlock.Client).TryDo
 var _ func(*redlock.Client, context.Context, []string, func(context.Context, []*redlock.Lock) error, ...redlock.LockOption) error = (*redlock.Client).TryDoAll
 var _ func(*redlock.Client, context.Context, string, ...redlock.LockOption) (*redlock.Lock, error) = (*redlock.Client).TryLock
+var _ func(*redlock.Client, context.Context, []string, ...redlock.LockOption) (*redlock.Lock, error) = (*redlock.Client).TryLockAny
 var _ func(*redlock.Lock) context.Context = (*redlock.Lock).Context
 var _ func(*redlock.Lock) (string, error) = (*redlock.Lock).Detach
 var _ func(*redlock.Lock, context.Context) error = (*redlock.Lock).Extend
@@ -306,6 +331,7 @@ var _ func(*redlock.NodeError) string = (*redlock.NodeError).Error
 var _ func(*redlock.NodeError) error = (*redlock.NodeError).Unwrap
 var _ func(*redlock.RoundError) string = (*redlock.RoundError).Error
 var _ func(*redlock.RoundError) []error = (*redlock.RoundError).Unwrap
+var _ func(*redlock.WaitError) string = (*redlock.WaitError).Error
 var _ func(*redlock_redlocktest.Node, ...*redlock.Client) = (*redlock_redlocktest.Node).Cut
 var _ func(*redlock_redlocktest.Node, time.Duration) = (*redlock_redlocktest.Node).Delay
 var _ func(*redlock_redlocktest.Node, ...*redlock.Client) = (*redlock_redlocktest.Node).Heal
@@ -326,6 +352,7 @@ var _ func(*schedule.Elector) error = (*schedule.Elector).Close
 var _ func(*schedule.Elector, context.Context) error = (*schedule.Elector).IsLeader
 var _ func(*schedule.Elector, context.Context) (schedule.Leader, error) = (*schedule.Elector).Leader
 var _ func(*schedule.Elector, context.Context) error = (*schedule.Elector).Resign
+var _ func(*schedule.Elector, context.Context) (context.Context, context.CancelFunc) = (*schedule.Elector).Term
 var _ func(*schedule.InputError) string = (*schedule.InputError).Error
 var _ func(*schedule.InputError) error = (*schedule.InputError).Unwrap
 var _ func(*schedule.Locker, github_com_go_co_op_gocron_v2.Scheduler) error = (*schedule.Locker).Bind
@@ -376,6 +403,8 @@ var _ = redlock.Round{} == redlock.Round{}
 var _ = *new(redlock.Round)
 var _ = *new(redlock.RoundError)
 var _ = *new(redlock.Status)
+var _ = redlock.WaitError{} == redlock.WaitError{}
+var _ = *new(redlock.WaitError)
 var _ = redlock_redlocktest.Node{} == redlock_redlocktest.Node{}
 var _ = *new(redlock_redlocktest.Node)
 var _ = *new(redlock_redlocktest.Quorum)
@@ -417,11 +446,14 @@ var _ = *new(schedule.TickRecord)
 var _ = *new(schedule_checkpointtest.Store)
 var _ = *new(schedule_otelquorumlock.Option)
 var _ = *new(schedule_otelquorumlock.Telemetry)
+var _ = schedule_pgxcheckpoint.Config{} == schedule_pgxcheckpoint.Config{}
+var _ = *new(schedule_pgxcheckpoint.Config)
 var _ = schedule_sqlcheckpoint.Config{} == schedule_sqlcheckpoint.Config{}
 var _ = *new(schedule_sqlcheckpoint.Config)
 var _ = *new(schedule_sqlcheckpoint.Dialect)
 var _ = schedule_sqlcheckpoint.Store{} == schedule_sqlcheckpoint.Store{}
 var _ = *new(schedule_sqlcheckpoint.Store)
+var _ = *new(schedule_sqlcheckpoint.Transaction)
 var _ = *new(schedule_status.PageOption)
 var _ error = redlock.ErrClosed
 var _ error = redlock.ErrHeld

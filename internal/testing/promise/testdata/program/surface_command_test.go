@@ -19,6 +19,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
 )
 
 // The TestSurface... tests assert nothing. They print what they observe, and package promise
@@ -110,6 +111,7 @@ func TestSurfaceOfTheCommand(t *testing.T) {
 	stop()
 	all.run("forget", "forget", "report")
 	all.observeRows(client)
+	all.observeOwed(client)
 	up := shell{t, addrs[:3]}
 	up.run("lists, another list", "lists")
 	up.run("lists, a plan", "lists", "-to", strings.Join(addrs[:1], ","))
@@ -170,6 +172,31 @@ func (s shell) observeRows(client *redlock.Client) {
 	s.run("refresh", "refresh")
 	cancel()
 	_ = scheduler.Shutdown(ctx) // cancels the runs that block
+}
+
+// observeOwed shows an exactly-once job that owes ticks, and then gives up the oldest.
+func (s shell) observeOwed(client *redlock.Client) {
+	ctx, cancel := context.WithTimeout(s.Context(), 2*time.Minute)
+	defer cancel()
+	scheduler, err := schedule.New(client, schedule.WithCheckpoints(checkpointtest.New()))
+	must(s.T, err)
+	defer func() { must(s.T, scheduler.Shutdown(context.Background())) }()
+	_, err = scheduler.Add("owing", gocron.CronJob("*/2 * * * * *", true),
+		func(context.Context, schedule.Tick) error { return errors.New("card declined") },
+		schedule.WithExactlyOnce())
+	must(s.T, err)
+	scheduler.Start()
+	var oldest time.Time
+	must(s.T, awaitTick(ctx, client, "owing", func(r schedule.TickRecord) bool {
+		oldest = r.Tick.At
+		return r.Owed && r.Fate == schedule.FateFailed && r.Tick.Attempt > 1
+	}))
+	s.run("jobs, one owes ticks", "jobs")
+	s.run("history, owed", "history", "owing")
+	must(s.T, retry(ctx, func() error { return scheduler.Skip(ctx, "owing", oldest) }))
+	must(s.T, awaitTick(ctx, client, "owing",
+		func(r schedule.TickRecord) bool { return !r.GivenUp.IsZero() }))
+	s.run("history, given up", "history", "owing")
 }
 
 // failOnce runs a job until its newest tick is recorded as failed. It returns the tick's time, and
