@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-const exampleDir = "../docs/example/service"
+const exampleDir = "../examples/service"
 
 // A deployment is the example service, run by its own compose file and Dockerfile.
 type deployment struct {

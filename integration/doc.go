@@ -13,7 +13,7 @@
 // containers. If a run is killed, "make integration" removes the rest.
 //
 // These helpers need a checkout of this repository. To test your own service in containers, copy
-// the package example.
+// examples/containers.
 //
 // This is a separate module, so that users of redlock do not get its dependencies. "make
 // integration" runs the tests and needs a container engine. The module also has the commands soak,

@@ -11,7 +11,8 @@ import (
 func TestTheExampleOfAUsersTestPasses(t *testing.T) {
 	image, err := findImage(t.Context())
 	requireNodes(t, err)
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-race", "./example")
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-race",
+		"./examples/containers")
 	cmd.Env = append(os.Environ(), imageVariable+"="+image)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v: %v\n%s", cmd, err, out)

@@ -72,7 +72,7 @@ func readmeRuns(f *fixture, replicas []*replicaproc.Replica) *ticktest.Record {
 
 // buildReadmeProgram compiles the program with the addresses of the nodes, and no other change.
 func buildReadmeProgram(f *fixture) (binary string) {
-	source, err := os.ReadFile("../docs/example/elector/main.go")
+	source, err := os.ReadFile("../examples/elector/main.go")
 	f.must(err)
 	var pairs []string
 	for i, addr := range f.Addrs() {

@@ -13,10 +13,17 @@ const (
 	gocron  = "github.com/go-co-op/gocron"
 	redsync = "github.com/go-redsync/redsync"
 	lua     = "github.com/yuin/gopher-lua"
+)
 
-	// The command acts on jobs through package schedule. Its path is released, so it stays under
-	// redlock, but no package can import it.
+// directories lists the top directories of the product in the direction of imports.
+var directories = []string{"schedule", "redlock", "quorum", "internal"}
+
+// The two exceptions to that direction.
+const (
+	// The command only calls schedule/cli. Its path is released, so it stays under redlock.
 	commandPath = "redlock/cmd/quorumlock"
+	// Packages in internal may import vote, which is pure. Its path is released too.
+	votePath = "quorum/vote"
 )
 
 // A pkg describes a package for the rules. Paths in this module omit the module's name: "quorum".
@@ -28,39 +35,21 @@ type pkg struct {
 	byFile  map[string][]string // imports of each non-test file, in the packages of redisFiles
 }
 
-// layers lists the packages from top to bottom, as in docs/design.md. A package may depend only on
-// later ones. A package that is not listed belongs to the layer of its nearest parent directory.
-var layers = []string{
-	commandPath, "schedule/status", "schedule/sqlcheckpoint", "schedule/checkpointtest",
-	"internal/bulk", "schedule", "schedule/internal/source",
-	"schedule/internal/once",
-	"schedule/internal/recovery", "schedule/internal/ticklog", "schedule/internal/claim",
-	"schedule/internal/roster",
-	"schedule/internal/control", "schedule/internal/spec", "schedule/internal/gocronx",
-	"schedule/internal/slots", "schedule/internal/takeover",
-	"redlock", "quorum", "quorum/internal/jobstore",
-	"quorum/internal/member", "quorum/internal/command",
-	"internal/ledger", "quorum/vote", "internal/redisnode", "internal/script",
-}
-
 // pure lists the packages that do no I/O and read no clock.
-var pure = []string{"quorum/vote", "internal/ledger", "internal/nodeplan"}
+var pure = []string{votePath, "internal/ledger", "internal/nodeplan"}
 
-// testLibraries are third-party packages for tests. Public packages must not depend on them.
+// testLibraries are third-party packages for tests. The product must not depend on them.
 var testLibraries = []string{
 	"github.com/alicebob/miniredis", redsync, lua, "pgregory.net/rapid",
 	"github.com/testcontainers", "github.com/Shopify/toxiproxy", "github.com/anishathalye/porcupine",
 }
-
-// testPackages are our own packages for tests.
-var testPackages = []string{"internal/testing"}
 
 // exceptions lists the test dependencies that a public package needs for its purpose.
 var exceptions = map[string][]string{
 	"redlock/redsyncpool": {redsync},                                     // implements its interface
 	"redlock/redlocktest": {"internal/testing/fakenode", lua, "testing"}, // in-memory nodes
 	// A program with embedded nodes; applications do not import it.
-	"docs/demo": {"internal/testing/embedded", "internal/testing/loopback",
+	"examples/demo": {"internal/testing/embedded", "internal/testing/loopback",
 		"internal/testing/quiet", "testing", "github.com/alicebob/miniredis", lua},
 }
 
@@ -103,22 +92,23 @@ func faults(pkgs []pkg) []string {
 	return found
 }
 
-// layerOf returns the index of the most specific layer that contains a package, or -1.
-func layerOf(path string) int {
-	found := -1
-	for i, layer := range layers {
-		if under(path, layer) && (found < 0 || len(layer) > len(layers[found])) {
-			found = i
-		}
-	}
-	return found
+// directoryOf returns the index of a package's top directory in directories, or -1.
+func directoryOf(path string) int {
+	top, _, _ := strings.Cut(path, "/")
+	return slices.Index(directories, top)
 }
 
-// layerFaults checks that a package depends on no higher layer, and a pure package on no I/O.
+// layerFaults checks that a package of the product depends on no higher directory or layer, and a
+// pure package on no I/O.
 func layerFaults(p pkg) []string {
 	var found []string
+	own := slices.Index(layers, p.path)
 	for _, dep := range p.deps {
-		if layer := layerOf(dep); layer >= 0 && layer < layerOf(p.path) {
+		switch layer := slices.Index(layers, dep); {
+		case own < 0 || layer < 0: // not both in the product
+		case directoryOf(dep) < directoryOf(p.path) && p.path != commandPath && dep != votePath:
+			found = append(found, fmt.Sprintf("%s needs %s, which is in a higher directory", p.path, dep))
+		case layer < own:
 			found = append(found, fmt.Sprintf("%s needs %s, which is a higher layer", p.path, dep))
 		}
 		if slices.Contains(pure, p.path) && underAny(dep, []string{"net", "context", "internal/clock"}) {
@@ -128,10 +118,9 @@ func layerFaults(p pkg) []string {
 	return found
 }
 
-// gocronFaults checks that only schedule, the command, the demo and the examples import gocron,
-// even in tests.
+// gocronFaults checks that only schedule and the examples import gocron, even in tests.
 func gocronFaults(p pkg) []string {
-	if underAny(p.path, []string{"schedule", commandPath, "docs/example"}) || p.path == "docs/demo" {
+	if underAny(p.path, []string{"schedule", "examples"}) {
 		return nil
 	}
 	var found []string
@@ -150,7 +139,7 @@ func redisFaults(p pkg, library bool) []string {
 		return nil
 	case p.path == "internal/testing/quiet": // only the demo and tests depend on it
 		return nil
-	case p.path == "docs/example": // a user's program
+	case p.path == "examples/quickstart": // a user's program
 		return nil
 	case p.path == "redlock/redsyncpool": // wraps go-redis clients for redsync
 		return nil
@@ -169,9 +158,9 @@ func redisFaults(p pkg, library bool) []string {
 
 func isGoRedis(path string) bool { return under(path, goRedis) }
 
-// testingFaults checks that no public package depends on a package that is meant for tests.
+// testingFaults checks that no product package or example depends on one that is meant for tests.
 func testingFaults(p pkg) []string {
-	if !p.public() {
+	if slices.Contains(testPackages, p.path) {
 		return nil
 	}
 	refused := slices.Concat(testLibraries, testPackages, []string{"testing"})
@@ -192,13 +181,19 @@ func TestEachRuleFindsItsViolation(t *testing.T) {
 		want string // part of the only violation; empty if there is none
 	}{
 		"quorum needs redlock": {
-			[]pkg{{path: "quorum", deps: []string{"redlock"}}}, "higher layer",
+			[]pkg{{path: "quorum", deps: []string{"redlock"}}}, "higher directory",
 		},
-		"redlock needs schedule below internal": {
-			[]pkg{{path: "redlock/x", deps: []string{"internal/bridge", "schedule/y"}}}, "higher layer",
+		"a part of redlock needs schedule": {
+			[]pkg{{path: "redlock/redsyncpool", deps: []string{"schedule"}}}, "higher directory",
+		},
+		"the two exceptions": {
+			[]pkg{
+				{path: commandPath, deps: []string{"schedule/cli"}},
+				{path: "internal/ledger", deps: []string{votePath}},
+			}, "",
 		},
 		"a node needs the engine": {
-			[]pkg{{path: "internal/redisnode", deps: []string{"quorum"}}}, "higher layer",
+			[]pkg{{path: "internal/redisnode", deps: []string{"quorum"}}}, "higher directory",
 		},
 		"a decision reads the clock": {
 			[]pkg{{path: "quorum/vote", deps: []string{"internal/clock"}}}, "must be pure",
@@ -220,10 +215,10 @@ func TestEachRuleFindsItsViolation(t *testing.T) {
 			[]pkg{{path: "quorum", byFile: map[string][]string{"guard.go": {goRedis}}}}, "guard.go",
 		},
 		"schedule needs all": {
-			[]pkg{{path: "schedule", deps: []string{"redlock", "quorum", "internal/bridge"}}}, "",
+			[]pkg{{path: "schedule", deps: []string{"redlock", "quorum", "internal/wiring"}}}, "",
 		},
-		"a tool needs redlock": {
-			[]pkg{{path: "internal/testing/amnesia", deps: []string{"redlock"}}}, "",
+		"a helper of tests needs redlock": {
+			[]pkg{{path: "internal/testing/realclient", deps: []string{"redlock"}}}, "",
 		},
 		"gocron in redlock": {
 			[]pkg{{path: "redlock", imports: []string{gocron + "/v2"}}}, "gocron",
@@ -239,8 +234,8 @@ func TestEachRuleFindsItsViolation(t *testing.T) {
 		},
 		"go-redis in a package that redlock needs": {
 			[]pkg{
-				{path: "redlock", deps: []string{"internal/bridge"}},
-				{path: "internal/bridge", imports: []string{goRedis}},
+				{path: "redlock", deps: []string{"internal/wiring"}},
+				{path: "internal/wiring", imports: []string{goRedis}},
 			}, "go-redis",
 		},
 		"go-redis in another file of redlock": {

@@ -18,13 +18,7 @@ import (
 
 func TestImportsFollowTheRules(t *testing.T) {
 	t.Parallel()
-	pkgs := tree(t)
-	for _, layer := range layers {
-		if !slices.ContainsFunc(pkgs, func(p pkg) bool { return p.path == layer }) {
-			t.Errorf("layer %s is not a package", layer)
-		}
-	}
-	for _, fault := range faults(pkgs) {
+	for _, fault := range faults(tree(t)) {
 		t.Error(fault)
 	}
 }

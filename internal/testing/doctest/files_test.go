@@ -10,7 +10,7 @@ import (
 )
 
 // repository is the root directory of the repository.
-var repository = os.DirFS("../..")
+var repository = os.DirFS("../../..")
 
 // ignoredDirs hold version control data, build output, and files that are not compiled.
 var ignoredDirs = []string{".git", "out", "testdata"}

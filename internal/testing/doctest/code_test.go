@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// To add a Go block to the manual, put its code into docs/example/guides first.
+// To add a Go block to the manual, put its code into examples/guides first.
 func TestGoBlocksAreExcerptsOfCompiledFiles(t *testing.T) {
 	t.Parallel()
 	var sources []string
@@ -17,7 +17,8 @@ func TestGoBlocksAreExcerptsOfCompiledFiles(t *testing.T) {
 	}
 	checked := 0
 	for name, page := range readFiles(t, ".md") {
-		if name != "README.md" && !strings.HasPrefix(name, "docs/") {
+		top, _, _ := strings.Cut(name, "/")
+		if top != "README.md" && top != "docs" && top != "examples" {
 			continue
 		}
 		_, blocks := splitMarkdown(page)

@@ -19,9 +19,11 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
-	"github.com/quorumlock/quorumlock/schedule/internal/control"
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
+
+// pollInterval is how often a replica reads the operators' requests if it gets no message.
+const pollInterval = 10 * time.Second
 
 // A service has one Scheduler for each client, and two jobs. "often" runs each second. "manual"
 // runs only on request: the first attempt waits until it is canceled, and a rerun succeeds.
@@ -149,7 +151,7 @@ func (s *slot) testControls(v *service, operator *redlock.Client) {
 		if err := triggerCancelRerun(t, operator); err != nil {
 			return err
 		}
-		if took := time.Since(start); took > control.PollInterval {
+		if took := time.Since(start); took > pollInterval {
 			return fmt.Errorf("they took %v", took)
 		}
 		return nil
@@ -187,7 +189,7 @@ func triggerCancelRerun(t *testing.T, operator *redlock.Client) error {
 func awaitOutcome(
 	ctx context.Context, client *redlock.Client, tick schedule.Tick, want schedule.Fate,
 ) error {
-	for deadline := time.Now().Add(control.PollInterval); ; time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(pollInterval); ; time.Sleep(50 * time.Millisecond) {
 		record, err := schedule.Why(ctx, client, tick.Job, tick.At)
 		err = errors.Join(err, realclient.Equal(record.Fate, want))
 		if err == nil || time.Now().After(deadline) {

@@ -1,6 +1,6 @@
-// Package example shows how to test a service on three Redis servers from testcontainers. This file
-// is the service, and knows nothing of tests. Copy service_test.go to test your own.
-package example
+// Package containers shows how to test a service on three Redis servers from testcontainers. This
+// file stands for the service, and knows nothing of tests. Copy containers_test.go for your own.
+package containers
 
 import (
 	"context"

@@ -2,6 +2,6 @@
 //
 //   - Every relative link and anchor in a Markdown file resolves, and so does every page of the
 //     manual that a source file cites.
-//   - Every Go block in the README and in docs/ is an excerpt of a Go file that is compiled.
+//   - Every Go block in the README, docs/ and examples/ is an excerpt of a compiled Go file.
 //   - docs/on-call.md quotes no message that the library lacks.
 package doctest

@@ -18,6 +18,6 @@ func TestTheReadmeShowsThisProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(string(readme), "```go\n"+string(program)+"```\n") {
-		t.Error("README.md differs from docs/example/main.go")
+		t.Error("README.md differs from examples/quickstart/main.go")
 	}
 }

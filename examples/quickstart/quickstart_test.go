@@ -84,7 +84,7 @@ func TestTheReadmeWorksAsTyped(t *testing.T) {
 
 // runElectors runs two replicas of the program from which the README takes its first block.
 func runElectors(t *testing.T, folder string, env []string) {
-	source, err := os.ReadFile("elector/main.go")
+	source, err := os.ReadFile("../elector/main.go")
 	if err != nil {
 		t.Fatal(err)
 	}

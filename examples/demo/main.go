@@ -4,7 +4,8 @@
 // while. Meanwhile a customer adds a job to a table, and edits it. No tick may run twice.
 // Last, the demo wipes all nodes. The job "billing" has WithExactlyOnce, and must lose no tick.
 //
-//	go run ./docs/demo [-for 30s] [-replicas 3] [-nodes 5] [-redis host:port,...] [-seed 1] [-manual]
+//	go run ./examples/demo [-for 30s] [-replicas 3] [-nodes 5] [-redis host:port,...]
+//		[-seed 1] [-manual]
 //
 // The first line of output is the address of the replicas' status page, on 127.0.0.1. With -manual
 // the demo injects no faults by itself. Buttons above the page then stop nodes, and kill or freeze

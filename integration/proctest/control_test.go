@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/schedule"
-	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
 // Release 3c012aa knows neither pauses nor requests. It must leave the pause in place, and must not
@@ -46,8 +45,9 @@ func TestReleasedReplicaLeavesPauseAndRequestsAlone(t *testing.T) {
 		if len(runs) != 1 || !strings.HasPrefix(runs[0].Replica, "new") {
 			t.Errorf("got the runs %+v, want one of %+v on a new replica", runs, tick)
 		}
+		at := tick.At.Format("2006-01-02T15:04:05.000Z") // as the release logs it
 		for line := range strings.Lines(old.Log()) {
-			if strings.Contains(line, tick.Job) && strings.Contains(line, tick.At.Format(claim.TimeLayout)) {
+			if strings.Contains(line, tick.Job) && strings.Contains(line, at) {
 				t.Errorf("the old replica reported %+v: %s", tick, line)
 			}
 		}

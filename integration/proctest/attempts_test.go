@@ -18,7 +18,7 @@ const jobs = 10
 // is in the middle of running ten daily jobs while two others stand by. Later rounds let the runs
 // go on for longer before the test starts.
 //
-//	QUORUMLOCK_ROUNDS=10 go test ./schedule/internal/proctest -run Attempt -parallel 10 -v
+//	QUORUMLOCK_ROUNDS=10 go -C integration test ./proctest -run Attempt -parallel 10 -v
 func rounds(t *testing.T, test func(c *cluster, runner *replica)) {
 	binary := build(t)
 	for round := range seeded.Number(t, "QUORUMLOCK_ROUNDS", 1) {

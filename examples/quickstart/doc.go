@@ -1,4 +1,4 @@
-// Command example is the quick start program of the README.
+// Command quickstart is the quick start program of the README.
 //
 // The tests check that the README shows main.go unchanged, and follow the README's instructions in
 // an empty directory.

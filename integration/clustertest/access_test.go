@@ -28,7 +28,7 @@ import (
 // documentedRights returns the ACL rule of the docs for a user, without the rights for clusters.
 func documentedRights(t *testing.T, user, prefix string) string {
 	t.Helper()
-	text, err := os.ReadFile("../../../docs/redis.md")
+	text, err := os.ReadFile("../../docs/redis.md")
 	must(t, err)
 	rule := regexp.MustCompile(`(?m)^    user locks .*`).FindString(string(text))
 	if rule == "" {

@@ -1,0 +1,134 @@
+package checks
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Each package of the root module stands in exactly one of the three lists below.
+
+// layers lists the product's packages from top to bottom, as the table in docs/design.md does. A
+// package may depend only on later ones.
+var layers = []string{
+	commandPath,
+	"schedule/cli",
+	"schedule/status",
+	"schedule/internal/bulk",
+	"schedule/sqlcheckpoint",
+	"schedule/checkpointtest",
+	"schedule",
+	"schedule/internal/inspect",
+	"schedule/internal/operate",
+	"schedule/internal/source",
+	"schedule/internal/once",
+	"schedule/internal/recovery",
+	"schedule/internal/takeover",
+	"schedule/internal/ticklog",
+	"schedule/internal/claim",
+	"schedule/internal/roster",
+	"schedule/internal/control",
+	"schedule/internal/spec",
+	"schedule/internal/gocronx",
+	"schedule/internal/slots",
+	"schedule/internal/ticktime",
+	"schedule/internal/backend",
+	"redlock/redlocktest",
+	"redlock/redsyncpool",
+	"redlock",
+	"quorum",
+	"quorum/internal/jobstore",
+	"quorum/internal/member",
+	"quorum/internal/command",
+	"internal/nodeplan",
+	"internal/ledger",
+	votePath,
+	"internal/wiring",
+	"internal/redisnode",
+	"internal/script",
+	"internal/window",
+	"internal/clock",
+	"internal/keyspace",
+	"internal/notify",
+	"internal/safetext",
+	"internal/sealed",
+}
+
+// testPackages are the helpers, simulations and checks. Like a test file, they may import any
+// package. The product must not depend on them.
+var testPackages = []string{
+	"internal/testing/checks",
+	"internal/testing/child",
+	"internal/testing/cpu",
+	"internal/testing/delay",
+	"internal/testing/doctest",
+	"internal/testing/embedded",
+	"internal/testing/fakenode",
+	"internal/testing/long",
+	"internal/testing/loopback",
+	"internal/testing/missing",
+	"internal/testing/nodetest",
+	"internal/testing/promise",
+	"internal/testing/promise/record",
+	"internal/testing/quiet",
+	"internal/testing/realclient",
+	"internal/testing/redisproc",
+	"internal/testing/release",
+	"internal/testing/replicaproc",
+	"internal/testing/seeded",
+	"internal/testing/ticktest",
+	"redlock/internal/sim",
+	"schedule/internal/ticksim",
+}
+
+// examples are programs and tests, so no package can import them.
+var examples = []string{
+	"examples/demo",
+	"examples/elector",
+	"examples/guides",
+	"examples/guides/locker",
+	"examples/guides/monitoring",
+	"examples/guides/scheduling",
+	"examples/lock",
+	"examples/quickstart",
+	"examples/service",
+}
+
+// nestedModules stand in the table of docs/design.md. The root module cannot import them.
+var nestedModules = []string{"schedule/otelquorumlock", "schedule/pgxcheckpoint"}
+
+func TestEveryPackageIsListedOnce(t *testing.T) {
+	t.Parallel()
+	unseen := slices.Concat(layers, testPackages, examples)
+	for _, p := range tree(t) {
+		if i := slices.Index(unseen, p.path); i >= 0 {
+			unseen = slices.Delete(unseen, i, i+1)
+		} else {
+			t.Errorf("%s is not listed; add it to a list in packages_test.go", p.path)
+		}
+	}
+	for _, path := range unseen {
+		t.Errorf("%s is listed twice, or is not a package", path)
+	}
+}
+
+func TestTheDesignListsTheLayersInOrder(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../../docs/design.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, table, _ := strings.Cut(string(page), "Package | Question\n")
+	table, _, _ = strings.Cut(table, "\n\n")
+	var got []string
+	for _, row := range regexp.MustCompile("(?m)^`(.+?)` \\|").FindAllStringSubmatch(table, -1) {
+		if !slices.Contains(nestedModules, row[1]) {
+			got = append(got, row[1])
+		}
+	}
+	if !slices.Equal(got, layers) {
+		t.Errorf("docs/design.md lists\n%q, want\n%q", got, layers)
+	}
+}
