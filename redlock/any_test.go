@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,7 +20,7 @@ func TestBadSlotsAreRejected(t *testing.T) {
 		check := func(names []string, want string) {
 			_, err := u.TryLockAny(ctx, names)
 			for _, err := range []error{err, u.DoAny(ctx, names, workFor(0))} {
-				if !errors.Is(err, redlock.ErrInvalid) || !contains(fmt.Sprint(err), want) {
+				if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(fmt.Sprint(err), want) {
 					f.Errorf("got %v, want ErrInvalid with %q", err, want)
 				}
 			}

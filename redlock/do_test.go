@@ -3,6 +3,7 @@ package redlock_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -120,7 +121,7 @@ func TestDo(t *testing.T) {
 				u.cut(true, 0, 1)
 				return nil
 			}))
-			if !contains(logs.String(), "unlock not confirmed; retrying in the background") {
+			if !strings.Contains(logs.String(), "unlock not confirmed; retrying in the background") {
 				t.Errorf("got log %q", logs.String())
 			}
 			u.cut(false, 0, 1)

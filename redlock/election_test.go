@@ -97,7 +97,7 @@ func (f *fixture) electionClients(count int) (clients []*redlock.Client) {
 			link.Faults().DelayRequests(fakenode.Jitter(seed, 0, 2*time.Millisecond))
 			link.Faults().DelayReplies(fakenode.Jitter(seed+1e6, 0, 2*time.Millisecond))
 		}
-		f.wantErr(u.Do(f.Context(), "warm up", noWork))
+		f.wantErr(u.Do(f.Context(), "warm up", workFor(0)))
 		clients = append(clients, u.Client)
 	}
 	return clients

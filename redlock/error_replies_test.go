@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -266,4 +267,71 @@ func TestEveryErrorHasItsKind(t *testing.T) {
 func (f *fixture) warmUpAndDelay(u *user) {
 	f.warmUp(u)
 	delayReplies(100*time.Millisecond, f.nodes...)
+}
+
+// go-redsync/redsync #125, #107, #124: Unlock always said "already taken", whether the lock had never
+// been held, had expired, was held by another, or the key was no lock at all.
+// TestEveryErrorHasItsKind covers the first three.
+func TestLockNamedLikeAnApplicationsHash(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		l := f.mustLock(u, "k")
+		for _, n := range f.nodes {
+			n.SetHash("k", map[string]string{"the application's": "data"}, 0)
+			n.SetHash("never locked", map[string]string{"the application's": "data"}, 0)
+		}
+		for what, err := range map[string]error{
+			"TryLock": f.tryLock(u, "never locked"), "Unlock": l.Unlock(f.Context()),
+		} {
+			f.wantErr(err, redlock.ErrNoQuorum)
+			if round := f.roundError(err); len(round.Errs) < 2 ||
+				!strings.Contains(round.Errs[0].Error(), "WRONGTYPE") {
+				t.Errorf("%s: %v, want the nodes' WRONGTYPE", what, err)
+			}
+		}
+		time.Sleep(time.Minute) // until all retries have ended
+		for _, n := range f.nodes {
+			for _, key := range []string{"k", "never locked"} {
+				if n.Hash(key)["the application's"] != "data" || n.TTL(key) != fakenode.NoExpiry {
+					t.Errorf("%v: %q was changed", n, key)
+				}
+			}
+		}
+	})
+}
+
+// mike-marcacci/node-redlock #294, #61; leandromoreira/redlock-rb 63; samcook/RedLock.net 91, 107: if
+// members of one Redis Cluster were used as independent nodes, the error was only "no quorum".
+func TestMembersOfAClusterAreNamedAsSuch(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{"MOVED 3999 10.0.0.2:6381", "ASK 3999 10.0.0.2:6381",
+		"CLUSTERDOWN The cluster is down", "CROSSSLOT Keys in request don't hash to the same slot"} {
+		t.Run(text, func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, 3, func(f *fixture) {
+				u := f.user(redlock.Config{})
+				for _, n := range f.nodes {
+					n.Refuse(text)
+				}
+				err := f.tryLock(u, "k")
+				f.wantErr(err, redlock.ErrNoQuorum)
+				for _, node := range f.roundError(err).Errs {
+					if !strings.Contains(node.Error(), "Redis Cluster") ||
+						!strings.Contains(node.Error(), node.Node) {
+						t.Errorf("got %v, want it to say what is wrong, with the address", node)
+					}
+				}
+				f.wantKeys("k", 0)
+			})
+		})
+	}
+	t.Run("the same server twice", func(t *testing.T) {
+		t.Parallel()
+		_, err := redlock.New(redlock.Config{Addrs: []string{"localhost:6379", "b:1", "127.0.0.1:6379"}})
+		wantErr(t, err, redlock.ErrInvalid)
+		if !strings.Contains(fmt.Sprint(err), "Addrs[0] and Addrs[2]") {
+			t.Errorf("got %v, want both indexes named", err)
+		}
+	})
 }

@@ -23,14 +23,6 @@ func (f *fixture) userAt(roundTrip time.Duration) *user {
 	return u
 }
 
-// workFor returns a function for Do that takes d.
-func workFor(d time.Duration) func(context.Context, *redlock.Lock) error {
-	return func(context.Context, *redlock.Lock) error {
-		time.Sleep(d)
-		return nil
-	}
-}
-
 func TestLoopsAtUnequalDistancesShareALock(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond

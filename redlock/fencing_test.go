@@ -175,3 +175,76 @@ func TestNamesLeaveNothingOnTheNodes(t *testing.T) {
 		}
 	})
 }
+
+// F2, R3: fencing tokens increase, whichever fencing counters were lost and however wrong the
+// clients' clocks are.
+func TestF2TokensIncrease(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		f.admitAll()
+		cfg := redlock.Config{TTL: 10 * time.Second}
+		ahead, right, behind := f.process(cfg), f.process(cfg), f.process(cfg)
+		ahead.machine.step(time.Hour)
+		behind.machine.step(-time.Hour)
+		last, lastHolder := uint64(0), ""
+		take := func(p *process, name string) {
+			t.Helper()
+			l, err := p.Lock(f.withTimeout(time.Minute), "k")
+			if err != nil {
+				f.Fatalf("%s: %v", name, err)
+			}
+			if l.Token() <= last {
+				f.Errorf("%s: token %d after %s's %d", name, l.Token(), lastHolder, last)
+			}
+			last, lastHolder = l.Token(), name
+			f.wantErr(l.Unlock(f.Context()))
+			time.Sleep(time.Millisecond)
+		}
+		all := func(when string) {
+			t.Helper()
+			for range 2 {
+				take(behind, "behind, "+when)
+				take(ahead, "ahead, "+when)
+				take(behind, "behind, "+when)
+				take(right, "right, "+when)
+			}
+			take(ahead, "ahead, "+when)
+		}
+		all("at first")
+		for i, n := range f.nodes {
+			n.RestartEmpty()
+			all(fmt.Sprintf("after node %d lost its data", i+1))
+		}
+		kept := f.nodes[0].Snapshot()
+		all("later")
+		for _, n := range f.nodes {
+			n.RestartEmpty()
+		}
+		take(behind, "behind, after all lost their data")
+		all("after all lost their data")
+		for _, n := range f.nodes {
+			n.RestartFromSnapshot(kept)
+		}
+		take(behind, "behind, after all were restored from a snapshot")
+		all("after all were restored from a snapshot")
+		for _, n := range f.nodes {
+			n.RestartEmpty()
+		}
+		f.wantErr(behind.Admit(f.Context()))
+		take(behind, "behind, after Admit")
+		all("after Admit")
+		for _, n := range f.nodes {
+			n.Flush()
+		}
+		take(behind, "behind, after FLUSHALL")
+		all("after FLUSHALL")
+		time.Sleep(4 * time.Hour) // the fencing counters expire
+		for _, n := range f.nodes {
+			if _, there := n.HGet("ql:h:k", "token"); there {
+				f.Fatal("a fencing counter is still there after four hours")
+			}
+		}
+		take(behind, "behind, after the counters expired")
+		all("after the counters expired")
+	})
+}

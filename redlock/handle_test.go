@@ -29,16 +29,6 @@ func (f *fixture) detach(l *redlock.Lock) string {
 	return handle
 }
 
-// contents returns the value of a key on each node.
-func (f *fixture) contents(name string) string {
-	var all []string
-	for _, n := range f.nodes {
-		text, _ := n.Get(name)
-		all = append(all, text)
-	}
-	return fmt.Sprint(all)
-}
-
 // contend keeps trying to take the lock until stop is called. stop returns the number of wins.
 func (f *fixture) contend(u *user, name string) (stop func() int) {
 	ctx, cancel := context.WithCancel(f.Context())
@@ -140,7 +130,7 @@ func TestADetachedLockTouchesNothing(t *testing.T) {
 		handle := f.detach(la)
 		dead := func() {
 			f.Helper()
-			before := f.contents("k")
+			before := fmt.Sprint(f.keysOf("k"))
 			f.wantErr(la.Unlock(f.Context()), redlock.ErrNotHeld)
 			f.wantErr(la.Extend(f.Context()), redlock.ErrNotHeld)
 			_, err := la.Detach()
@@ -151,7 +141,7 @@ func TestADetachedLockTouchesNothing(t *testing.T) {
 			default:
 			}
 			synctest.Wait()
-			if after := f.contents("k"); after != before {
+			if after := fmt.Sprint(f.keysOf("k")); after != before {
 				f.Errorf("keys %s, want %s as before", after, before)
 			}
 		}
@@ -250,7 +240,7 @@ func TestHandlesThatCannotBeResumed(t *testing.T) {
 	inBubble(t, 3, func(f *fixture) {
 		a, other := f.user(redlock.Config{}), f.user(redlock.Config{Prefix: "x:"})
 		handle := f.detach(f.mustLock(a, "k"))
-		before := f.contents("k")
+		before := fmt.Sprint(f.keysOf("k"))
 		payload := func(text string) string {
 			return fmt.Sprintf("qlh1.%s.%08x", base64.RawURLEncoding.EncodeToString([]byte(text)),
 				crc32.ChecksumIEEE([]byte(text)))
@@ -281,7 +271,7 @@ func TestHandlesThatCannotBeResumed(t *testing.T) {
 		}
 		_, err = a.Resume(f.Context(), handle, redlock.WithTTL(time.Hour))
 		f.wantErr(err, redlock.ErrInvalid)
-		if after := f.contents("k"); after != before {
+		if after := fmt.Sprint(f.keysOf("k")); after != before {
 			f.Errorf("keys %s, want %s as before", after, before)
 		}
 		l, err := a.Resume(f.Context(), handle)
@@ -447,4 +437,142 @@ func TestResumeByClientsInAnotherOrder(t *testing.T) {
 	if err := l.Unlock(t.Context()); err != nil {
 		t.Error(err)
 	}
+}
+
+// P1 and P5: a key on a node that may not vote does not count for Resume either.
+func TestP5KeyWithoutAVoteDoesNotCount(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		f.admitAll()
+		a, b := f.process(redlock.Config{}), f.process(redlock.Config{})
+		l := f.mustLock(&a.user, "k", redlock.WithoutRenewal())
+		synctest.Wait()
+		n := f.nodes[2]
+		n.Delete("k")
+		n.Refuse("BUSY a slow script", "release")
+		n.OnExec(func(script string, _ []string) {
+			if script == "acquire" {
+				n.OnExec(nil)
+				n.StepClock(time.Hour)
+			}
+		})
+		f.wantErr(l.Extend(f.Context()))
+		synctest.Wait()
+		if _, there := n.Get("k"); !there {
+			t.Fatal("want the key of the void repair")
+		}
+		handle := f.detach(l)
+		b.cut(true, 0)
+		_, err := b.Resume(f.Context(), handle)
+		f.wantErr(err, redlock.ErrNoQuorum) // one vote, and one key that does not count
+		b.cut(false, 0)
+		time.Sleep(time.Second)
+		resumed, err := b.Resume(f.Context(), handle)
+		f.wantErr(err)
+		f.wantHeld(resumed)
+		if resumed.Token() != l.Token() {
+			t.Errorf("token %d, was %d", resumed.Token(), l.Token())
+		}
+		n.Refuse("")
+		f.wantErr(resumed.Unlock(f.Context()))
+		time.Sleep(2 * time.Second)
+		f.wantKeys("k", 0)
+	})
+}
+
+// P5: a handle is text, and two processes can read it.
+func TestP5ResumeTwice(t *testing.T) {
+	t.Parallel()
+	t.Run("concurrently: one holder", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 5, func(f *fixture) {
+			f.admitAll()
+			a := f.process(redlock.Config{})
+			la := f.mustLock(&a.user, "k")
+			handle, err := la.Detach()
+			if err != nil {
+				f.Fatal(err)
+			}
+			for i, n := range f.nodes {
+				n.Faults().DelayRequests(fakenode.Jitter(uint64(i), 0, 5*time.Millisecond))
+			}
+			locks := make([]*redlock.Lock, 4)
+			var all sync.WaitGroup
+			for i := range locks {
+				p := f.process(redlock.Config{})
+				all.Go(func() { locks[i], _ = p.Resume(f.Context(), handle) })
+			}
+			all.Wait()
+			holders := 0
+			for _, l := range locks {
+				if l.Remaining() > 0 {
+					holders++
+					if l.Token() != la.Token() {
+						f.Errorf("fencing token %d, want %d", l.Token(), la.Token())
+					}
+				}
+			}
+			if holders > 1 {
+				f.Errorf("%d clients hold the lock of one handle, want at most one", holders)
+			}
+		})
+	})
+	t.Run("in sequence: the second fails", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 5, func(f *fixture) {
+			f.admitAll()
+			a, b, c := f.process(redlock.Config{}), f.process(redlock.Config{}), f.process(redlock.Config{})
+			handle, err := f.mustLock(&a.user, "k").Detach()
+			if err != nil {
+				f.Fatal(err)
+			}
+			lb, err := b.Resume(f.Context(), handle)
+			f.wantErr(err)
+			_, err = c.Resume(f.Context(), handle)
+			f.wantErr(err, redlock.ErrLost, redlock.ErrHeld)
+			time.Sleep(time.Minute)
+			f.wantHeld(lb)
+			_, err = a.Resume(f.Context(), handle)
+			f.wantErr(err, redlock.ErrLost, redlock.ErrHeld)
+			f.wantErr(lb.Unlock(f.Context()))
+			_, err = c.Resume(f.Context(), handle)
+			f.wantErr(err, redlock.ErrLost)
+		})
+	})
+	t.Run("damaged handles", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
+			a := f.process(redlock.Config{})
+			handle, err := f.mustLock(&a.user, "k").Detach()
+			if err != nil {
+				f.Fatal(err)
+			}
+			for cut := range len(handle) {
+				_, err := a.Resume(f.Context(), handle[:cut])
+				f.wantErr(err, redlock.ErrInvalid)
+			}
+			for i := range len(handle) {
+				altered := handle[:i] + string(handle[i]^1) + handle[i+1:]
+				_, err := a.Resume(f.Context(), altered)
+				f.wantErr(err, redlock.ErrInvalid)
+			}
+			_, err = a.Resume(f.Context(), handle)
+			f.wantErr(err)
+		})
+	})
+	t.Run("a handle whose lock has ended", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
+			a := f.process(redlock.Config{})
+			handle, err := f.mustLock(&a.user, "k").Detach()
+			if err != nil {
+				f.Fatal(err)
+			}
+			time.Sleep(11 * time.Second)
+			_, err = a.Resume(f.Context(), handle)
+			f.wantErr(err, redlock.ErrLost)
+		})
+	})
 }

@@ -330,3 +330,23 @@ func TestRecoveredNodeIsUsedImmediately(t *testing.T) {
 		})
 	}
 }
+
+// go-co-op/gocron #472, #710 (the parts about names): different names are different locks, and a
+// prefix separates two applications.
+func TestNamesAndPrefixesKeepLocksApart(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		one, two := f.user(redlock.Config{Prefix: "one:"}), f.user(redlock.Config{Prefix: "two:"})
+		none := f.user(redlock.Config{})
+		f.mustLock(one, "job")
+		f.mustLock(two, "job")
+		f.mustLock(none, "job")
+		f.wantErr(f.tryLock(none, "one:job"), redlock.ErrHeld)
+		f.wantErr(f.tryLock(f.user(redlock.Config{Prefix: "one:"}), "job"), redlock.ErrHeld)
+		for _, key := range []string{"one:job", "two:job", "job"} {
+			if _, there := f.nodes[0].Get(key); !there {
+				t.Errorf("no key %q", key)
+			}
+		}
+	})
+}

@@ -128,7 +128,7 @@ func TestDeadlocksThatBeginTogetherAreAllNamed(t *testing.T) {
 			go u.Lock(context.WithoutCancel(f.mustLock(u, name).Context()), name)
 		}
 		time.Sleep(3 * time.Minute)
-		if got := logs.String(); !contains(got, "name=a") || !contains(got, "name=b") {
+		if got := logs.String(); !strings.Contains(got, "name=a") || !strings.Contains(got, "name=b") {
 			f.Errorf("logged %q, want a warning for each lock", got)
 		}
 	})
@@ -143,7 +143,7 @@ func TestAnUnwatchedLockIsReportedAfterAnHour(t *testing.T) {
 		leader, _ := u.Lock(context.Background(), "leader")
 		f.wantErr(u.Do(leader.Context(), "work", workFor(62*time.Minute)))
 		f.wantHeld(forgotten)
-		if got := logs.String(); strings.Count(got, "\n") != 1 || !contains(got, "name=forgotten") {
+		if got := logs.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "name=forgotten") {
 			f.Errorf("logged %q, want one warning, for the forgotten lock", got)
 		}
 	})

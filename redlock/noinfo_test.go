@@ -1,6 +1,7 @@
 package redlock_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -60,7 +61,7 @@ func TestIdleClientWithoutInfoStartsTheQuarantine(t *testing.T) {
 		f.nodes[0].Refuse(infoRefused, "info")
 		a := f.process(redlock.Config{})
 		held := f.mustLock(&a.user, "k", redlock.WithoutRenewal())
-		flushAll(f.nodes[0])
+		f.nodes[0].Flush()
 		triggerHealthCheck(f.nodes[0])
 		f.wantAfter(held, f.process(redlock.Config{}))
 	})
@@ -72,7 +73,7 @@ func TestAdmitEndsTheQuarantineOfANodeThatRefusesInfo(t *testing.T) {
 		f.nodes[0].Refuse(infoRefused, "info")
 		a := f.process(redlock.Config{})
 		f.warmUp(&a.user)
-		flushAll(f.nodes[0])
+		f.nodes[0].Flush()
 		f.wantNoVote(f.tryLock(&a.user, "k"))
 		f.wantErr(a.Admit(f.Context()))
 		f.mustLock(&a.user, "k")
@@ -118,4 +119,87 @@ func TestAClientThatGetsInfoLateDoesNotPauseTheOthers(t *testing.T) {
 		triggerHealthCheck(n)
 		f.mustLock(&a.user, "k")
 	})
+}
+
+// A node that never allowed INFO has no restart guard, and Nodes reports that. Any other node does
+// not vote while INFO fails.
+func TestGuardWithoutInfo(t *testing.T) {
+	t.Parallel()
+	t.Run("refused at first contact: guard off", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			for _, n := range f.nodes {
+				n.Refuse("NOPERM this user has no permissions to run the 'info' command", "info")
+			}
+			a := f.process(redlock.Config{})
+			f.mustLock(&a.user, "k")
+			for i, n := range a.Nodes(f.Context()) {
+				if !n.GuardOff || len(n.Warnings) != 1 {
+					f.Errorf("node %d: guard off %v, warnings %q; want true and one", i+1, n.GuardOff, n.Warnings)
+				}
+			}
+			if !strings.Contains(a.log.String(), "the restart guard is off: if it restarts") {
+				f.Errorf("not logged:\n%s", a.log)
+			}
+		})
+	})
+	t.Run("refused at first contact, with a guard record: no vote", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
+			for _, n := range f.nodes {
+				n.Refuse("NOPERM this user has no permissions to run the 'info' command", "info")
+			}
+			a := f.process(redlock.Config{})
+			f.wantNoVote(f.tryLock(&a.user, "k"))
+			f.wantKeys("k", 0)
+		})
+	})
+	t.Run("refused later: no vote until INFO works again", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
+			a := f.process(redlock.Config{})
+			f.warmUp(&a.user)
+			for _, text := range []string{"NOPERM no 'info'", "ERR unknown command 'info'", "LOADING"} {
+				f.nodes[0].Refuse(text, "info")
+				f.nodes[1].Refuse(text, "info")
+				for range 3 {
+					f.wantNoVote(f.tryLock(&a.user, "k"))
+				}
+				time.Sleep(time.Second)
+				f.wantKeys("k", 0)
+				f.nodes[0].Refuse("", "info")
+				f.nodes[1].Refuse("", "info")
+				f.wantErr(f.mustLock(&a.user, "k").Unlock(f.Context()))
+				synctest.Wait()
+			}
+		})
+	})
+}
+
+// R7: the answer to an acquire counts only together with the INFO after it.
+func TestR7PartialPipelineIsNotAVote(t *testing.T) {
+	t.Parallel()
+	for lost := range 3 {
+		t.Run(fmt.Sprintf("replies=%d", lost), func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, 3, func(f *fixture) {
+				f.admitAll()
+				a := f.process(redlock.Config{})
+				f.warmUp(&a.user)
+				for _, n := range f.nodes[:2] {
+					n.Faults().BreakReplies(func(of int) int {
+						return min(of-1, lost)
+					})
+				}
+				f.wantNoVote(f.tryLock(&a.user, "k"))
+				for _, n := range f.nodes {
+					n.Faults().Clear()
+				}
+				time.Sleep(3 * time.Second)
+				f.wantKeys("k", 0)
+			})
+		})
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -32,8 +33,6 @@ func clientOn(t *testing.T, logs *logBuffer, entries ...redis.UniversalClient) *
 	return c
 }
 
-func noWork(context.Context, *redlock.Lock) error { return nil }
-
 func TestLockEndsWhenAMajorityOfOwnClientsIsClosed(t *testing.T) {
 	t.Parallel()
 	for _, closedBeforeNew := range []bool{false, true} {
@@ -47,13 +46,13 @@ func TestLockEndsWhenAMajorityOfOwnClientsIsClosed(t *testing.T) {
 		}
 		c := clientOn(t, new(logBuffer), entries...)
 		entries[0].Close()
-		wantErr(t, c.Do(t.Context(), "k", noWork))
+		wantErr(t, c.Do(t.Context(), "k", workFor(0)))
 		entries[2].Close()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		_, err := c.Lock(ctx, "k")
 		wantErr(t, err, redlock.ErrClosed, redlock.ErrNoQuorum)
-		if !contains(fmt.Sprint(err), "Redis[2], Redis[0]: the go-redis client is closed") {
+		if !strings.Contains(fmt.Sprint(err), "Redis[2], Redis[0]: the go-redis client is closed") {
 			t.Errorf("got %v, want the closed entries", err)
 		}
 	}
@@ -100,12 +99,12 @@ func TestMiniredisGetsNoSubscriptionBreakerOrWarning(t *testing.T) {
 	mini := miniredis.RunT(t)
 	rdb := redis.NewClient(&redis.Options{Addr: mini.Addr()})
 	c := clientOn(t, &logs, rdb)
-	wantErr(t, c.Do(t.Context(), "k", noWork))
+	wantErr(t, c.Do(t.Context(), "k", workFor(0)))
 	if channels := mini.PubSubChannels(""); len(channels) > 0 {
 		t.Errorf("subscribed to %q", channels)
 	}
 	mini.Close()
-	if err := c.TryDo(t.Context(), "down", noWork); !errors.Is(err, redlock.ErrNoQuorum) {
+	if err := c.TryDo(t.Context(), "down", workFor(0)); !errors.Is(err, redlock.ErrNoQuorum) {
 		t.Errorf("got %v, want ErrNoQuorum", err)
 	}
 	if text := logs.String(); text != "" { // an open circuit breaker is a warning too
@@ -126,7 +125,7 @@ func (*spanHook) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return 
 
 func (h *spanHook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
 	return func(ctx context.Context, cmds []redis.Cmder) error {
-		if contains(cmds[0].String(), "traced") {
+		if strings.Contains(cmds[0].String(), "traced") {
 			h.mu.Lock()
 			h.spans[ctx.Value(spanKey{})]++
 			h.mu.Unlock()

@@ -192,7 +192,7 @@ func TestRealReadOnly(t *testing.T) {
 	for i := range upTo(3) {
 		f.must(f.servers[i].ReplicaOf(nil))
 	}
-	f.admit(c) // TestCaseDemotedNodes waits for the quarantine
+	f.admit(c) // TestDemotedNodes waits for the quarantine
 	f.mustUnlock(f.lockWithin(time.Minute, c, "after"))
 }
 

@@ -2,66 +2,17 @@ package redlock_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/redlock"
 )
-
-// Contexts end in time even if an Observer is slow. That must also hold while nodes are failing,
-// when the Observer is called on the renewer's goroutine.
-func TestASlowObserverDelaysNoLoss(t *testing.T) {
-	t.Parallel()
-	slowly := func() { time.Sleep(time.Minute) }
-	for name, observer := range map[string]*redlock.Observer{
-		"slow Round": {Round: func(x redlock.Round) {
-			if x.Op == "extend" {
-				slowly()
-			}
-		}},
-		"slow Lost": {Lost: func(redlock.Event) { slowly() }},
-		"slow Node": {Node: func(redlock.NodeChange) { slowly() }},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				u := f.user(redlock.Config{Observer: observer})
-				var locks []*redlock.Lock
-				var mu sync.Mutex
-				ended := map[string]time.Time{}
-				for i := range 20 {
-					l := f.mustLock(u, fmt.Sprint("k", i))
-					locks = append(locks, l)
-					context.AfterFunc(l.Context(), func() {
-						mu.Lock()
-						defer mu.Unlock()
-						ended[l.Name()] = time.Now()
-					})
-				}
-				until := locks[0].Until()
-				for _, n := range f.nodes {
-					n.Faults().Down(true)
-				}
-				_ = f.tryLock(u, "opens the circuit breakers")
-				time.Sleep(time.Until(until) + time.Millisecond)
-				synctest.Wait()
-				mu.Lock()
-				for _, l := range locks {
-					if at, over := ended[l.Name()]; !over || at.After(until) {
-						t.Errorf("%s: context ended: %v, at %v; want by %v", l.Name(), over, at, until)
-					}
-				}
-				mu.Unlock()
-				time.Sleep(time.Hour) // all callbacks return
-			})
-		})
-	}
-}
 
 func TestRenewalKeepsLocksWithoutGoroutines(t *testing.T) {
 	t.Parallel()
@@ -200,227 +151,94 @@ func TestMaxHoldEndsTheContextBeforeTheLock(t *testing.T) {
 	}
 }
 
-// A loss is reported once, with its cause as far as that is known.
-func TestLossIsReportedOnceWithItsCause(t *testing.T) {
+// redisson/redisson #3194, #3712: a lock was lost, and then the next lock of the same name in the
+// same process was never renewed.
+func TestALockAfterALostOneIsRenewed(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct {
-		happen  func(f *fixture, u *user)
-		wantMsg string
-	}{
-		"keys gone": {func(f *fixture, _ *user) {
-			for _, n := range f.nodes {
-				n.Delete("k")
-			}
-		}, "its keys are gone"},
-		"taken by another client": {func(f *fixture, _ *user) {
-			f.setKey("k", "ql1:B/1", time.Minute)
-		}, "another client holds it"},
-		"cut off": {func(_ *fixture, u *user) { u.cut(true, 0, 1, 2) },
-			"its validity expired); nodes node0:6379, node1:6379, node2:6379: extend: no answer in time"},
-		"suspended": {func(_ *fixture, u *user) { u.clock.stepWall(time.Minute) },
-			"its validity expired"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				var events eventRecorder
-				var logs logBuffer
-				u := f.user(redlock.Config{Observer: events.observer(), Logger: logs.logger()})
-				l := f.mustLock(u, "k")
-				ctx := l.Context()
-				lost := l.Lost()
-				c.happen(f, u)
-				<-ctx.Done()
-				<-lost
-				time.Sleep(time.Minute)
-				f.wantLost(l)
-				losses := events.losses()
-				if len(losses) != 1 || losses[0].Name != "k" || losses[0].Token != l.Token() ||
-					losses[0].Held <= 0 {
-					t.Fatalf("got losses %+v, want one", losses)
-				}
-				f.wantErr(losses[0].Err, redlock.ErrLost)
-				for what, text := range map[string]string{
-					"the observer": fmt.Sprint(losses[0].Err), "the log": logs.String(),
-					"the context": fmt.Sprint(context.Cause(ctx)),
-				} {
-					if !contains(text, c.wantMsg) {
-						t.Errorf("%s got %q, want it to say %q", what, text, c.wantMsg)
-					}
-				}
-			})
-		})
-	}
-}
-
-// Extend repairs the key on nodes that lack it. These nodes count only from the next Extend on.
-func TestExtendRepairsKeysButDoesNotCountThem(t *testing.T) {
-	t.Parallel()
-	t.Run("missing keys come back", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			u := f.user(redlock.Config{})
-			l := f.mustLock(u, "k")
-			for _, n := range f.nodes[:2] {
-				n.Delete("k")
-			}
-			f.wantErr(l.Extend(f.Context()))
-			synctest.Wait()
-			f.wantKeys("k", 5)
-			for _, n := range f.nodes[2:4] {
-				n.Delete("k")
-			}
-			f.wantErr(l.Extend(f.Context()))
-		})
-	})
-	t.Run("another client's key stays", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			u := f.user(redlock.Config{})
-			l := f.mustLock(u, "k")
-			f.nodes[0].Set("k", "foreign", time.Hour)
-			time.Sleep(time.Minute)
-			f.wantHeld(l)
-			if text, _ := f.nodes[0].Get("k"); text != "foreign" {
-				t.Errorf("got %q, want the other client's key", text)
-			}
-		})
-	})
-	t.Run("a key is never shortened", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 3, func(f *fixture) {
-			u := f.user(redlock.Config{})
-			l := f.mustLock(u, "k", redlock.WithMaxHold(12*time.Second))
-			for _, n := range f.nodes {
-				n.Set("k", mustGet(n.Get("k")), time.Hour)
-			}
-			time.Sleep(5 * time.Second)
-			_ = l.Extend(f.Context())
-			for _, n := range f.nodes {
-				if left := n.TTL("k"); left < 59*time.Minute {
-					t.Errorf("%v: %v left, want the hour", n, left)
-				}
-			}
-			f.wantErr(l.Unlock(f.Context()))
-		})
-	})
-}
-
-func mustGet(text string, there bool) string {
-	if !there {
-		panic("no such key")
-	}
-	return text
-}
-
-func TestExtendAtTheEndOfMaxHold(t *testing.T) {
-	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		l := f.mustLock(f.user(redlock.Config{}), "k", redlock.WithMaxHold(11*time.Second),
-			redlock.WithoutRenewal())
-		time.Sleep(9 * time.Second)
-		f.wantErr(l.Extend(f.Context()))
-		if left := l.Remaining(); left > 2*time.Second {
-			t.Errorf("%v remaining, beyond WithMaxHold", left)
-		}
-		f.wantErr(l.Extend(f.Context())) // again; the validity cannot grow
-		f.wantHeld(l)
-		<-l.Lost()
-		if cause := context.Cause(l.Context()); !contains(fmt.Sprint(cause), "WithMaxHold of 11s") {
-			t.Errorf("cause %v, want WithMaxHold named", cause)
-		}
-	})
-}
-
-func TestContextsOfLocks(t *testing.T) {
-	t.Parallel()
-	type key struct{}
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		parent, cancel := context.WithTimeout(context.WithValue(f.Context(), key{}, "value"), time.Minute)
-		l, err := u.Lock(parent, "k")
+	inBubble(t, 5, func(f *fixture) {
+		var events eventRecorder
+		a := f.user(redlock.Config{TTL: time.Second, Observer: events.observer()})
+		b := f.user(redlock.Config{TTL: time.Second})
+		first := f.mustLock(a, "k")
+		a.cut(true, 0, 1, 2, 3, 4)
+		<-first.Lost()
+		a.cut(false, 0, 1, 2, 3, 4)
+		second, err := a.Lock(f.withTimeout(10*time.Second), "k")
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx := l.Context()
-		cancel()
-		if ctx.Err() != nil {
-			t.Error("it ended with the caller's context")
-		}
-		if got := ctx.Value(key{}); got != "value" {
-			t.Errorf("value %v, want the caller's", got)
-		}
-		if _, has := ctx.Deadline(); has {
-			t.Error("it has a deadline")
-		}
-		if !contains(fmt.Sprint(ctx), "context of lock \"k\"") || l.Context() != ctx {
-			t.Errorf("got %v", ctx)
-		}
-		child, stop := context.WithCancel(ctx)
-		defer stop()
-		f.wantErr(l.Unlock(parent))
-		<-child.Done()
-		f.wantErr(context.Cause(child), redlock.ErrNotHeld)
-		if ctx.Err() != context.Canceled || !errors.Is(l.Context().Err(), context.Canceled) {
-			t.Errorf("Err %v, want context.Canceled", ctx.Err())
-		}
-		select {
-		case <-l.Lost():
-			t.Error("an unlock is reported as a loss")
-		default:
-		}
-		// Context is first called after the lock has ended.
-		l2 := f.mustLock(u, "k2")
-		f.wantErr(l2.Unlock(f.Context()))
-		f.wantErr(context.Cause(l2.Context()), redlock.ErrNotHeld)
-		l3 := f.mustLock(u, "k3")
-		f.wantErr(u.Close())
-		f.wantErr(context.Cause(l3.Context()), redlock.ErrClosed)
-		if l3.Remaining() > 0 {
-			t.Errorf("%v remaining after Close", l3.Remaining())
+		otherErr := make(chan error, 1)
+		go func() {
+			_, err := b.Lock(f.withTimeout(4*time.Second), "k")
+			otherErr <- err
+		}()
+		f.wantErr(<-otherErr, redlock.ErrHeld, context.DeadlineExceeded)
+		f.wantHeld(second)
+		if n := len(events.losses()); n != 1 {
+			t.Errorf("%d losses reported, want 1", n)
 		}
 	})
 }
 
-func TestExtendForMovesTheLimit(t *testing.T) {
+// redisson/redisson #775; linagora/cozy-stack 4911: renewal stopped after one failure.
+func TestAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct{ maxHold, d time.Duration }{
-		"later":                   {time.Minute, 30 * time.Minute},
-		"earlier":                 {time.Hour, 2 * time.Second},
-		"from less than the TTL":  {4 * time.Second, time.Minute},
-		"before a renewal's keys": {time.Hour, time.Second},
+	for fault, set := range map[string]func(n *fakenode.Node, on bool){
+		"connections refused": func(n *fakenode.Node, on bool) { n.Faults().Down(on) },
+		"packets dropped":     func(n *fakenode.Node, on bool) { n.Faults().Partition(on) },
+		"error replies": func(n *fakenode.Node, on bool) {
+			n.Refuse(map[bool]string{true: "LOADING Redis is loading the dataset in memory"}[on])
+		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				l := f.mustLock(f.user(redlock.Config{}), "k", redlock.WithMaxHold(c.maxHold))
-				f.wantErr(l.ExtendFor(f.Context(), 0), redlock.ErrInvalid)
-				delayReplies(10*time.Millisecond, f.nodes...)
-				time.Sleep(redlock.DefaultTTL/3 + time.Millisecond) // a renewal is in flight
-				began := time.Now()
-				f.wantErr(l.ExtendFor(f.Context(), c.d))
-				ttl := f.nodes[0].TTL("k")
-				if ttl > redlock.DefaultTTL || ttl < redlock.DefaultTTL-time.Second {
-					f.Errorf("the key has a TTL of %v, want the client's TTL", ttl)
+			inBubble(t, 5, func(f *fixture) {
+				var events eventRecorder
+				u := f.user(redlock.Config{TTL: 3 * time.Second, Observer: events.observer()})
+				l := f.mustLock(u, "k")
+				time.Sleep(700 * time.Millisecond)
+				for _, n := range f.nodes[:3] {
+					set(n, true)
 				}
-				<-l.Lost()
-				f.wantTook(began, c.d-min(c.d/5, 2*time.Second), c.d)
+				time.Sleep(700 * time.Millisecond)
+				for _, n := range f.nodes[:3] {
+					set(n, false)
+				}
+				time.Sleep(time.Minute)
+				f.wantHeld(l)
+				if n := len(events.losses()); n != 0 {
+					t.Errorf("%d losses reported, want none", n)
+				}
 			})
 		})
 	}
 }
 
-func TestExtendForNeedsAMajority(t *testing.T) {
+// redis/rueidis #923: each renewal was timed from the last wake-up, so small delays added up.
+func TestLagOfRenewalsDoesNotAddUp(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u, began := f.user(redlock.Config{}), time.Now()
-		l := f.mustLock(u, "k", redlock.WithMaxHold(time.Minute))
-		u.cut(true, 0, 1)
-		f.wantErr(l.ExtendFor(f.Context(), time.Hour), redlock.ErrNoQuorum)
-		u.cut(false, 0, 1)
-		<-l.Lost()
-		f.wantTook(began, 58*time.Second, time.Minute)
-		l = f.mustLock(u, "manual", redlock.WithoutRenewal())
-		f.wantErr(l.ExtendFor(f.Context(), time.Hour), redlock.ErrInvalid)
+	inBubble(t, 5, func(f *fixture) {
+		const ttl, renewals = 3 * time.Second, 500
+		var tried atomic.Int64
+		u := f.user(redlock.Config{TTL: ttl, Observer: &redlock.Observer{
+			Round: func(x redlock.Round) {
+				if x.Op == "extend" {
+					tried.Add(1)
+				}
+			}}})
+		l := f.mustLock(u, "k")
+		// Late answers delay each renewal a little. These delays must not add up.
+		delayReplies(90*time.Millisecond, f.nodes...)
+		began := time.Now()
+		for time.Since(began) < renewals*ttl/3 {
+			time.Sleep(ttl / 3)
+			if left := l.Remaining(); left < ttl/2 {
+				t.Fatalf("after %v: %v remaining, want enough for a retry", time.Since(began), left)
+			}
+		}
+		if n := tried.Load(); n < renewals-2 || n > renewals+2 {
+			t.Errorf("%d renewals, want about %d", n, renewals)
+		}
+		f.wantHeld(l)
 	})
 }

@@ -25,15 +25,6 @@ const specTTL = redlock.DefaultTTL
 // specDrift is "minus some milliseconds in order to compensate for clock drift between processes".
 var specDrift = vote.Drift(specTTL, redlock.DefaultDriftFactor)
 
-// keysOf returns the value of a key on each node.
-func (f *fixture) keysOf(name string) (values []string) {
-	for _, n := range f.nodes {
-		value, _ := n.Get(name)
-		values = append(values, value)
-	}
-	return values
-}
-
 // "SET resource_name my_random_value NX PX 30000": a key with a value and an expiry, set only if it
 // does not exist.
 func TestSpecSingleInstanceAcquire(t *testing.T) {

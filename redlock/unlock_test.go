@@ -113,7 +113,7 @@ func TestUnlockOverConnectionsThatBreak(t *testing.T) {
 		}
 		f.wantErr(l.Unlock(f.Context()))
 		synctest.Wait()
-		if got := f.contents("k"); got != "[ql1:other/1 ql1:other/1 ql1:other/1]" {
+		if got := fmt.Sprint(f.keysOf("k")); got != "[ql1:other/1 ql1:other/1 ql1:other/1]" {
 			f.Errorf("keys %s, want the other client's", got)
 		}
 	})

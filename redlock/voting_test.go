@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -61,8 +62,8 @@ func TestQuarantineIsSkippedOnlyIfNoWriteWasLost(t *testing.T) {
 					if c.votes {
 						f.wantErr(f.tryLock(f.user(cfg), "held"), redlock.ErrHeld)
 					}
-					warned := contains(log.String(), "although TrustAOF is set")
-					if warned != (c.warning != "") || !contains(log.String(), c.warning) {
+					warned := strings.Contains(log.String(), "although TrustAOF is set")
+					if warned != (c.warning != "") || !strings.Contains(log.String(), c.warning) {
 						f.Errorf("got log %q, want a warning with %q", log, c.warning)
 					}
 				})
@@ -122,7 +123,7 @@ func TestRealNodeRecordsThatItDidNotSync(t *testing.T) {
 		defer c.Close()
 		waitUntil(t, "the client has seen the server", func() bool {
 			node := c.Nodes(t.Context())[0]
-			return node.Err == nil || contains(node.Err.Error(), "restarted")
+			return node.Err == nil || strings.Contains(node.Err.Error(), "restarted")
 		})
 		return f.do([]int{0}, "HGET", "ql:node", "since")
 	}
@@ -169,7 +170,8 @@ func TestClientWarnsOfALargerMaxTTL(t *testing.T) {
 		large := f.user(redlock.Config{TTL: 30 * time.Second})
 		f.warmUp(large)
 		f.warmUp(small)
-		if want := "a client with MaxTTL 30s, and this client has 4s"; !contains(log.String(), want) {
+		want := "a client with MaxTTL 30s, and this client has 4s"
+		if !strings.Contains(log.String(), want) {
 			f.Errorf("got log %q, want %q", log, want)
 		}
 		f.wantErr(large.Close())
@@ -189,7 +191,7 @@ func TestNodeThatRefusesEveryLockDoesNotVote(t *testing.T) {
 			"ERR quota exceeded": "quota",
 		} {
 			f.nodes[0].Refuse(reply, "writable")
-			if err := u.Nodes(f.Context())[0].Err; !contains(fmt.Sprint(err), want) {
+			if err := u.Nodes(f.Context())[0].Err; !strings.Contains(fmt.Sprint(err), want) {
 				f.Errorf("%s: got %v, want an error with %q", reply, err, want)
 			}
 		}

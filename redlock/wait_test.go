@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -15,7 +14,6 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -151,267 +149,6 @@ func TestNotifiedWaitersDoNotAllAskAtOnce(t *testing.T) {
 	})
 }
 
-// lockInBackground takes and releases the lock in a goroutine. The channel receives the time at
-// which it held the lock.
-func (f *fixture) lockInBackground(u *user, name string) <-chan time.Time {
-	won := make(chan time.Time, 1)
-	go func() {
-		l, err := u.Lock(f.Context(), name)
-		had := time.Now()
-		if err != nil {
-			f.Error(err)
-		} else {
-			f.wantErr(l.Unlock(f.Context()))
-		}
-		won <- had
-	}()
-	return won
-}
-
-// The waiter that has waited longest is next, in whichever process it is.
-func TestLockServesAllProcessesInOrder(t *testing.T) {
-	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		delayReplies(time.Millisecond, f.nodes...)
-		first := f.user(redlock.Config{})
-		f.warmUp(first)
-		l := f.mustLock(first, "k")
-		users := []*user{f.user(redlock.Config{}), f.user(redlock.Config{}), f.user(redlock.Config{})}
-		for i, u := range users {
-			f.warmUp(u)
-			u.clock.stepWall(time.Duration(i-1) * time.Minute) // their clocks differ
-			f.warmUp(u)
-		}
-		var mu sync.Mutex
-		var served []int
-		var all sync.WaitGroup
-		for i := range 12 {
-			all.Go(func() {
-				l, err := users[i*5%3].Lock(f.Context(), "k")
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				mu.Lock()
-				served = append(served, i)
-				mu.Unlock()
-				time.Sleep(20 * time.Millisecond) // until this process's next waiter is queued
-				f.wantErr(l.Unlock(f.Context()))
-			})
-			time.Sleep(50 * time.Millisecond)
-		}
-		f.wantErr(l.Unlock(f.Context()))
-		all.Wait()
-		if !slices.IsSorted(served) {
-			t.Errorf("served %v, want arrival order", served)
-		}
-	})
-}
-
-// The first waiters in the queue are frozen, as on a hung machine, but their connections are alive.
-// Each of them may delay only one handoff.
-func TestFrozenWaitersAreDequeued(t *testing.T) {
-	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		delayReplies(time.Millisecond, f.nodes...)
-		first := f.user(redlock.Config{})
-		f.warmUp(first)
-		l := f.mustLock(first, "k")
-		ctx, cancel := context.WithCancel(f.Context())
-		var frozen sync.WaitGroup
-		for range 4 {
-			u := f.user(redlock.Config{})
-			f.warmUp(u)
-			frozen.Go(func() { _, _ = u.Lock(ctx, "k") })
-			time.Sleep(50 * time.Millisecond)
-			u.cut(true, 0, 1, 2, 3, 4)
-		}
-		var late time.Duration
-		for range 12 {
-			u := f.user(redlock.Config{})
-			f.warmUp(u)
-			won := make(chan *redlock.Lock, 1)
-			go func() {
-				l, err := u.Lock(f.Context(), "k")
-				f.wantErr(err)
-				won <- l
-			}()
-			time.Sleep(50 * time.Millisecond)
-			freed := time.Now()
-			f.wantErr(l.Unlock(f.Context()))
-			if l = <-won; l == nil {
-				break
-			}
-			if took := time.Since(freed); took > 5*time.Millisecond {
-				late += took
-			}
-		}
-		if late > 4*50*time.Millisecond {
-			t.Errorf("four frozen waiters cost %v in total", late)
-		}
-		f.wantErr(l.Unlock(f.Context()))
-		cancel()
-		frozen.Wait()
-	})
-}
-
-// When a lock changes hands quickly, one waiter can mistake another for unresponsive and remove it
-// from the queue. The removed waiter must rejoin the queue, and not sleep through later handoffs.
-func TestDequeuedWaiterRejoinsTheQueue(t *testing.T) {
-	t.Parallel()
-	const replicas, rounds, limit = 10, 200, 500 * time.Millisecond
-	inBubble(t, 3, func(f *fixture) {
-		for i, n := range f.nodes {
-			n.Faults().DelayReplies(fakenode.Jitter(uint64(i), 100*time.Microsecond, 2*time.Millisecond))
-		}
-		var all sync.WaitGroup
-		for range replicas {
-			u := f.user(redlock.Config{})
-			f.warmUp(u)
-			all.Go(func() {
-				for range rounds {
-					began := time.Now()
-					l, err := u.Lock(f.Context(), "k")
-					if err != nil {
-						t.Error(err)
-						return
-					}
-					if took := time.Since(began); took > limit {
-						t.Errorf("waited for %v, want at most %v", took, limit)
-					}
-					time.Sleep(rand.N(2 * time.Millisecond))
-					f.wantErr(l.Unlock(f.Context()))
-					time.Sleep(rand.N(5 * time.Millisecond))
-				}
-			})
-		}
-		all.Wait()
-	})
-}
-
-// The waiters that a release would notify have just given up.
-func TestCancelledWaiterIsNotNotified(t *testing.T) {
-	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		delayReplies(time.Millisecond, f.nodes...)
-		first := f.user(redlock.Config{})
-		f.warmUp(first)
-		l := f.mustLock(first, "k")
-		ctx, cancel := context.WithCancel(f.Context())
-		var all sync.WaitGroup
-		var won []<-chan time.Time
-		for i := range 6 {
-			u := f.user(redlock.Config{})
-			f.warmUp(u)
-			if i < 2 || i == 5 {
-				all.Go(func() { _, _ = u.Lock(ctx, "k") })
-			} else {
-				won = append(won, f.lockInBackground(u, "k"))
-			}
-			time.Sleep(50 * time.Millisecond)
-		}
-		cancel()
-		all.Wait()
-		time.Sleep(10 * time.Millisecond)
-		freed := time.Now()
-		f.wantErr(l.Unlock(f.Context()))
-		for _, one := range won {
-			if took := (<-one).Sub(freed); took > 50*time.Millisecond {
-				t.Errorf("won %v after the release, want soon", took)
-			}
-		}
-	})
-}
-
-// All waiters that a release notifies are frozen. The other waiters find the free lock when their
-// timers fire. The frozen head of the queue may cause this delay only once, not at every release.
-func TestFrozenWaitersDelayOnlyOneHandoff(t *testing.T) {
-	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		delayReplies(time.Millisecond, f.nodes...)
-		first := f.user(redlock.Config{})
-		f.warmUp(first)
-		l := f.mustLock(first, "k")
-		ctx, cancel := context.WithCancel(f.Context())
-		var frozen sync.WaitGroup
-		var won []<-chan time.Time
-		for i := range 6 {
-			u := f.user(redlock.Config{})
-			f.warmUp(u)
-			if i < 1 || i == 5 {
-				frozen.Go(func() { _, _ = u.Lock(ctx, "k") })
-				time.Sleep(50 * time.Millisecond)
-				u.cut(true, 0, 1, 2, 3, 4)
-			} else {
-				won = append(won, f.lockInBackground(u, "k"))
-				time.Sleep(50 * time.Millisecond)
-			}
-		}
-		time.Sleep(6 * time.Second)
-		freed := time.Now()
-		f.wantErr(l.Unlock(f.Context()))
-		var times []time.Time
-		for _, one := range won {
-			times = append(times, <-one)
-		}
-		slices.SortFunc(times, time.Time.Compare)
-		if took := times[len(times)-1].Sub(times[0]); took > 50*time.Millisecond {
-			t.Errorf("the first waiter won after %v, and the last %v later, want much sooner",
-				times[0].Sub(freed), took)
-		}
-		cancel()
-		frozen.Wait()
-	})
-}
-
-// A waiter is notified of several releases, but loses each race. The last holder's keys then vanish
-// without a notification, as with another library. The waiter must retry soon, even though it has
-// waited for a long time.
-func TestWaiterThatLostARaceRetriesSoon(t *testing.T) {
-	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		f.warmUp(b)
-		for _, link := range b.links {
-			link.Faults().DelayReplies(fakenode.Fixed(time.Millisecond)) // so that a wins each race
-		}
-		l := f.mustLock(a, "k")
-		won := f.lockInBackground(b, "k")
-		for range 5 {
-			time.Sleep(50 * time.Millisecond)
-			f.wantErr(l.Unlock(f.Context()))
-			l = f.mustLock(a, "k")
-		}
-		time.Sleep(50 * time.Millisecond)
-		for _, n := range f.nodes {
-			n.Delete("k")
-		}
-		freed := time.Now()
-		if took := (<-won).Sub(freed); took > 1100*time.Millisecond {
-			t.Errorf("it took %v, want a second", took)
-		}
-	})
-}
-
-// The nodes keep a queue only for some minutes. A client that still waits must ask again before
-// that.
-func TestALongWaitKeepsItsPlace(t *testing.T) {
-	t.Parallel()
-	long.Test(t)
-	inBubble(t, 5, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		f.warmUp(b)
-		l := f.mustLock(a, "k")
-		won := f.lockInBackground(b, "k")
-		time.Sleep(5 * time.Hour)
-		freed := time.Now()
-		f.wantErr(l.Unlock(f.Context()))
-		if took := (<-won).Sub(freed); took > time.Millisecond {
-			t.Errorf("won %v after the release, want at once", took)
-		}
-	})
-}
-
 // Several clients repeatedly take the lock in turn. After a release only one of them asks for it.
 // One more asks later, in case the first is unresponsive.
 func TestAHandOffCostsFewTries(t *testing.T) {
@@ -442,68 +179,6 @@ func TestAHandOffCostsFewTries(t *testing.T) {
 		handOffs := float64(replicas * rounds)
 		if tries := float64(f.nodes[0].Count("acquire")) / handOffs; tries > 3.3 {
 			t.Errorf("%.2f tries per handoff, want 3", tries)
-		}
-	})
-}
-
-// A client that calls TryLock and Unlock in a loop bypasses the queue. It must not starve the
-// waiters.
-func TestWaitersAreNotStarvedByATryLockLoop(t *testing.T) {
-	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		delayReplies(time.Millisecond, f.nodes...)
-		// Varying delays split the votes and make the nodes' queues differ.
-		for _, n := range f.nodes {
-			n.Faults().DelayRequests(func() time.Duration {
-				return time.Millisecond + rand.N(time.Millisecond)
-			})
-		}
-		greedy := f.user(redlock.Config{})
-		f.warmUp(greedy)
-		for i := range 20 { // the order differs each time
-			name := fmt.Sprint("k", i)
-			ctx, cancel := context.WithTimeout(f.Context(), 15*time.Second)
-			var all, tries sync.WaitGroup
-			done := make(chan struct{})
-			l := f.mustLock(greedy, name)
-			frozen := f.user(redlock.Config{}) // first in the queue, but unresponsive
-			f.warmUp(frozen)
-			all.Go(func() { _, _ = frozen.Lock(ctx, name) })
-			time.Sleep(20 * time.Millisecond)
-			frozen.cut(true, 0, 1, 2, 3, 4)
-			var others sync.WaitGroup
-			tries.Go(func() {
-				time.Sleep(time.Second) // until the others are waiting
-				f.wantErr(l.Unlock(f.Context()))
-				for {
-					select {
-					case <-done:
-						return
-					default:
-						if l, err := greedy.TryLock(f.Context(), name); err == nil {
-							time.Sleep(30 * time.Millisecond)
-							f.wantErr(l.Unlock(f.Context()))
-						}
-					}
-				}
-			})
-			for range 2 {
-				u := f.user(redlock.Config{})
-				f.warmUp(u)
-				others.Go(func() {
-					l, err := u.Lock(ctx, name)
-					if err != nil {
-						t.Errorf("%s: %v", name, err)
-						return
-					}
-					f.wantErr(l.Unlock(f.Context()))
-				})
-			}
-			others.Wait()
-			close(done)
-			tries.Wait()
-			cancel()
-			all.Wait()
 		}
 	})
 }
@@ -548,38 +223,6 @@ func TestWaiterPollsQuicklyForAnotherLibrarysLock(t *testing.T) {
 				t.Errorf("%s: it took %v after a silent release, want a few hundred milliseconds", name, took)
 			}
 		}
-	})
-}
-
-// All clients ahead of a waiter in the queue are gone. The waiter must get the lock once their
-// turns have passed.
-func TestWaiterWinsWhenThoseAheadAreGone(t *testing.T) {
-	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		delayReplies(time.Millisecond, f.nodes...)
-		first := f.user(redlock.Config{})
-		f.warmUp(first)
-		l := f.mustLock(first, "k")
-		ctx, cancel := context.WithCancel(f.Context())
-		var gone sync.WaitGroup
-		for range 5 { // they subscribe, and are then cut off
-			u := f.user(redlock.Config{})
-			f.warmUp(u)
-			gone.Go(func() { _, _ = u.Lock(ctx, "k") })
-			time.Sleep(100 * time.Millisecond)
-			u.cut(true, 0, 1, 2, 3, 4)
-		}
-		b := f.user(redlock.Config{})
-		f.warmUp(b)
-		won := f.lockInBackground(b, "k")
-		time.Sleep(100 * time.Millisecond)
-		freed := time.Now()
-		f.wantErr(l.Unlock(f.Context()))
-		if took := (<-won).Sub(freed); took > 100*time.Millisecond {
-			t.Errorf("it took %v, want about five turns", took)
-		}
-		cancel()
-		gone.Wait()
 	})
 }
 
@@ -713,44 +356,6 @@ func TestWaitingCostsNextToNothing(t *testing.T) {
 		f.wantErr(<-ended, redlock.ErrHeld, context.Canceled)
 		f.wantHeld(l)
 		f.wantErr(l.Unlock(f.Context()))
-	})
-}
-
-// Other clients keep passing the lock among themselves, and release it without a notification, as
-// redsync does.
-func TestWaiterIsNotStarvedByUnannouncedReleases(t *testing.T) {
-	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
-		won := make(chan error, 1)
-		for turn, began := 0, time.Now(); ; turn++ {
-			for _, n := range f.nodes {
-				if _, held := n.Get("k"); !held {
-					n.Set("k", fmt.Sprint("a value of redsync's ", turn), 8*time.Second)
-				}
-			}
-			if turn == 0 {
-				go func() {
-					_, err := u.Lock(f.withTimeout(time.Minute), "k")
-					won <- err
-				}()
-			}
-			time.Sleep(40 * time.Millisecond) // held
-			for _, n := range f.nodes {
-				if holder, _ := n.Get("k"); strings.HasPrefix(holder, "a value") {
-					n.Delete("k")
-				}
-			}
-			time.Sleep(10 * time.Millisecond) // free
-			select {
-			case err := <-won:
-				f.wantErr(err)
-				f.wantTook(began, 0, 15*time.Second)
-				return
-			default:
-			}
-		}
 	})
 }
 
@@ -900,52 +505,6 @@ func TestLeavingALongWaitQueueIsFast(t *testing.T) {
 	}
 }
 
-func TestLockServesAProcessInOrder(t *testing.T) {
-	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		l := f.mustLock(f.user(redlock.Config{}), "k")
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
-		var mu sync.Mutex
-		var served, wanted []int
-		var all sync.WaitGroup
-		for i := range 20 {
-			all.Go(func() {
-				ctx := f.Context()
-				if i%5 == 4 { // gives up while queued
-					ctx = f.withTimeout(time.Second)
-				}
-				l, err := u.Lock(ctx, "k")
-				if i%5 == 4 {
-					f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
-					return
-				}
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				mu.Lock()
-				served = append(served, i)
-				mu.Unlock()
-				f.wantErr(l.Unlock(ctx))
-			})
-			if i%5 != 4 {
-				wanted = append(wanted, i)
-			}
-			synctest.Wait()
-		}
-		time.Sleep(2 * time.Second)
-		f.wantErr(l.Unlock(f.Context()))
-		all.Wait()
-		if !slices.Equal(served, wanted) {
-			t.Errorf("served %v, want %v", served, wanted)
-		}
-		if n := u.WaitQueues(); n != 0 {
-			t.Errorf("%d wait queues are left, want none", n)
-		}
-	})
-}
-
 func TestLockWaitsForNodesThatAreDown(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
@@ -1070,4 +629,186 @@ func TestCrashedContenderDoesNotBlockTheLock(t *testing.T) {
 			})
 		})
 	}
+}
+
+// miintto/redis-lock-py #3; redisson/redisson 5070: a lock was released after a waiter's try had
+// failed but before the waiter had subscribed. The waiter then slept until its timeout.
+func TestAReleaseIsNeverMissed(t *testing.T) {
+	t.Parallel()
+	t.Run("between the refusal and the subscription", func(t *testing.T) {
+		t.Parallel()
+		for _, gap := range []time.Duration{0, 1, time.Microsecond, time.Millisecond,
+			5 * time.Millisecond, 10 * time.Millisecond, 15 * time.Millisecond, 25 * time.Millisecond} {
+			t.Run(fmt.Sprint("unlocked ", gap, " after it"), func(t *testing.T) {
+				t.Parallel()
+				inBubble(t, 5, func(f *fixture) {
+					a, b := f.user(redlock.Config{TTL: 30 * time.Second}), f.user(redlock.Config{})
+					f.warmUp(b)
+					l := f.mustLock(a, "k")
+					for _, link := range b.links {
+						link.Faults().DelayRequests(fakenode.Fixed(10 * time.Millisecond))
+					}
+					var once sync.Once
+					f.nodes[2].OnExecuted(func(x fakenode.Executed) {
+						if x.Script == "acquire" && x.Reply[0] == '-' {
+							once.Do(func() {
+								go func() { time.Sleep(gap); f.wantErr(l.Unlock(context.Background())) }()
+							})
+						}
+					})
+					began := time.Now()
+					if _, err := b.Lock(f.withTimeout(20*time.Second), "k"); err != nil {
+						t.Fatal(err)
+					}
+					f.wantTook(began, 0, 100*time.Millisecond)
+				})
+			})
+		}
+	})
+	t.Run("the subscriptions break before the release", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 5, func(f *fixture) {
+			a, b := f.user(redlock.Config{TTL: 30 * time.Second}), f.user(redlock.Config{})
+			l := f.mustLock(a, "k")
+			won := make(chan time.Time)
+			go func() {
+				if _, err := b.Lock(f.Context(), "k"); err != nil {
+					t.Error(err)
+				}
+				won <- time.Now()
+			}()
+			time.Sleep(100 * time.Millisecond)
+			for _, n := range f.nodes {
+				n.Faults().DelayRequests(fakenode.Fixed(20 * time.Millisecond)) // resubscribing takes time
+				n.BreakListeners()
+			}
+			f.wantErr(l.Unlock(f.Context()))
+			freed := time.Now()
+			if took := (<-won).Sub(freed); took > 200*time.Millisecond {
+				t.Errorf("the waiter won %v after the release", took)
+			}
+		})
+	})
+}
+
+// redis/rueidis #602, #457; redisson/redisson 2575: waiters used a whole CPU, and subscriptions
+// outlived their locks.
+func TestWaitersCostLittleAndLeaveNothing(t *testing.T) {
+	t.Parallel()
+	t.Run("fifty waiters share their requests", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 5, func(f *fixture) {
+			a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+			f.mustLock(a, "k", redlock.WithMaxHold(5*time.Second))
+			f.warmUp(b)
+			before := f.nodes[0].Count("acquire")
+			var all sync.WaitGroup
+			for range 50 {
+				all.Go(func() {
+					_, err := b.Lock(f.withTimeout(4*time.Second), "k")
+					f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+				})
+			}
+			all.Wait()
+			synctest.Wait()
+			if n := f.nodes[0].Count("acquire") - before; n > 10 {
+				t.Errorf("node 0 was asked %d times in 4s, want at most 10", n)
+			}
+			if n := b.WaitQueues(); n != 0 {
+				t.Errorf("%d wait queues are left, want none", n)
+			}
+		})
+	})
+	t.Run("a thousand names, half of them given up", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+			f.warmUp(b)
+			var all sync.WaitGroup
+			for i := range 1000 {
+				name := fmt.Sprint("k", i)
+				l, err := a.TryLock(f.Context(), name)
+				if err != nil {
+					t.Fatal(err)
+				}
+				all.Go(func() {
+					if i%2 == 0 {
+						_, err := b.Lock(f.withTimeout(time.Second), name)
+						f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+						f.wantErr(l.Unlock(f.Context()))
+						return
+					}
+					time.AfterFunc(500*time.Millisecond, func() { l.Unlock(context.Background()) })
+					lb, err := b.Lock(f.Context(), name)
+					if err != nil {
+						t.Error(err)
+						return
+					}
+					f.wantErr(lb.Unlock(f.Context()))
+				})
+			}
+			all.Wait()
+			time.Sleep(3 * time.Second) // subscriptions outlast their waiters by 2 s
+			synctest.Wait()
+			for i, n := range f.nodes {
+				if left := n.Listeners(); len(left) != 2 { // one per client, for the health check
+					t.Errorf("node %d: %d channels are subscribed, want 2", i, len(left))
+				}
+			}
+			if n := b.WaitQueues(); n != 0 {
+				t.Errorf("%d wait queues are left, want none", n)
+			}
+			if n := a.HeldLocks() + b.HeldLocks(); n != 0 {
+				t.Errorf("the renewers track %d locks, want none", n)
+			}
+		})
+	})
+}
+
+// bsm/redislock #79; go-redsync/redsync 98, 83: a deadline that passed during the wait returned
+// either the context's error or "failed". A node's timeout looked like the caller's deadline.
+func TestWaitErrorMatchesContextAndLastAnswer(t *testing.T) {
+	t.Parallel()
+	for _, delay := range []time.Duration{0, 30 * time.Millisecond, 70 * time.Millisecond} {
+		t.Run(fmt.Sprint("deadline, nodes take ", delay), func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, 5, func(f *fixture) {
+				f.mustLock(f.user(redlock.Config{Identity: "A"}), "k")
+				b := f.user(redlock.Config{})
+				f.warmUp(b)
+				delayReplies(delay, f.nodes...)
+				began := time.Now()
+				_, err := b.Lock(f.withTimeout(200*time.Millisecond), "k")
+				f.wantTook(began, 200*time.Millisecond, 200*time.Millisecond)
+				f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+				if holder := f.roundError(err).Holder; holder != "A" {
+					t.Errorf("holder %q, want A", holder)
+				}
+			})
+		})
+	}
+	t.Run("no deadline, all nodes slower than NodeTimeout", func(t *testing.T) {
+		t.Parallel()
+		for _, ignored := range []time.Duration{0, time.Minute} {
+			inBubble(t, 5, func(f *fixture) {
+				u := f.user(redlock.Config{})
+				f.warmUp(u)
+				for _, n := range f.nodes {
+					n.Faults().IgnoreDeadlines(ignored)
+				}
+				delayReplies(time.Second, f.nodes...)
+				err := f.tryLock(u, "k")
+				f.wantErr(err, redlock.ErrNoQuorum)
+				if n := len(f.roundError(err).Errs); n < 3 {
+					t.Errorf("the error names %d nodes, want all that did not vote: %v", n, err)
+				}
+				for _, node := range f.roundError(err).Errs {
+					if errors.Is(node, context.DeadlineExceeded) || errors.Is(node, context.Canceled) {
+						t.Errorf("%v matches a context error, but the caller's context has not ended", node)
+					}
+				}
+				time.Sleep(2 * time.Minute)
+			})
+		}
+	})
 }

@@ -1,0 +1,100 @@
+package redlock_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+func TestExtendAtTheEndOfMaxHold(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		l := f.mustLock(f.user(redlock.Config{}), "k", redlock.WithMaxHold(11*time.Second),
+			redlock.WithoutRenewal())
+		time.Sleep(9 * time.Second)
+		f.wantErr(l.Extend(f.Context()))
+		if left := l.Remaining(); left > 2*time.Second {
+			t.Errorf("%v remaining, beyond WithMaxHold", left)
+		}
+		f.wantErr(l.Extend(f.Context())) // again; the validity cannot grow
+		f.wantHeld(l)
+		<-l.Lost()
+		if cause := context.Cause(l.Context()); !strings.Contains(fmt.Sprint(cause), "WithMaxHold of 11s") {
+			t.Errorf("cause %v, want WithMaxHold named", cause)
+		}
+	})
+}
+
+func TestExtendForMovesTheLimit(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ maxHold, d time.Duration }{
+		"later":                   {time.Minute, 30 * time.Minute},
+		"earlier":                 {time.Hour, 2 * time.Second},
+		"from less than the TTL":  {4 * time.Second, time.Minute},
+		"before a renewal's keys": {time.Hour, time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, 3, func(f *fixture) {
+				l := f.mustLock(f.user(redlock.Config{}), "k", redlock.WithMaxHold(c.maxHold))
+				f.wantErr(l.ExtendFor(f.Context(), 0), redlock.ErrInvalid)
+				delayReplies(10*time.Millisecond, f.nodes...)
+				time.Sleep(redlock.DefaultTTL/3 + time.Millisecond) // a renewal is in flight
+				began := time.Now()
+				f.wantErr(l.ExtendFor(f.Context(), c.d))
+				ttl := f.nodes[0].TTL("k")
+				if ttl > redlock.DefaultTTL || ttl < redlock.DefaultTTL-time.Second {
+					f.Errorf("the key has a TTL of %v, want the client's TTL", ttl)
+				}
+				<-l.Lost()
+				f.wantTook(began, c.d-min(c.d/5, 2*time.Second), c.d)
+			})
+		})
+	}
+}
+
+func TestExtendForNeedsAMajority(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		u, began := f.user(redlock.Config{}), time.Now()
+		l := f.mustLock(u, "k", redlock.WithMaxHold(time.Minute))
+		u.cut(true, 0, 1)
+		f.wantErr(l.ExtendFor(f.Context(), time.Hour), redlock.ErrNoQuorum)
+		u.cut(false, 0, 1)
+		<-l.Lost()
+		f.wantTook(began, 58*time.Second, time.Minute)
+		l = f.mustLock(u, "manual", redlock.WithoutRenewal())
+		f.wantErr(l.ExtendFor(f.Context(), time.Hour), redlock.ErrInvalid)
+	})
+}
+
+// sibson/redbeat #127: a lease was extended without an owner check.
+func TestExtendNeverTouchesAnotherClientsKey(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 5, func(f *fixture) {
+		a := f.user(redlock.Config{})
+		l := f.mustLock(a, "k", redlock.WithoutRenewal())
+		for _, n := range f.nodes[:3] {
+			n.Set("k", "ql1:B/1", 5*time.Second)
+		}
+		time.Sleep(time.Second)
+		err := l.Extend(f.Context())
+		f.wantErr(err, redlock.ErrLost)
+		if round := f.roundError(err); round.Holder != "B" || round.Remaining != 4*time.Second {
+			t.Errorf("got holder %q for %v, want B for 4s", round.Holder, round.Remaining)
+		}
+		f.wantLost(l)
+		synctest.Wait()
+		for i, n := range f.nodes[:3] {
+			if text, _ := n.Get("k"); text != "ql1:B/1" || n.TTL("k") != 4*time.Second {
+				t.Errorf("node %d: %q for %v, want B's for 4s", i, text, n.TTL("k"))
+			}
+		}
+		f.wantKeys("k", 3)
+	})
+}

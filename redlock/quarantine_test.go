@@ -1,0 +1,278 @@
+package redlock_test
+
+import (
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/nodetest"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// G6: the restart guard's cost in availability.
+func TestG6WhatTheGuardCosts(t *testing.T) {
+	t.Parallel()
+	t.Run("a rolling restart, one node per MaxTTL, costs nothing", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
+			a, b := f.process(redlock.Config{}), f.process(redlock.Config{})
+			held := f.mustLock(&a.user, "held")
+			for i := range 300 {
+				if i%105 == 50 {
+					f.nodes[i/105].Restart()
+				}
+				l, err := b.Lock(f.withTimeout(time.Second), "k")
+				if err != nil {
+					f.Fatalf("at %v: %v", time.Duration(i)*100*time.Millisecond, err)
+				}
+				f.wantErr(l.Unlock(f.Context()))
+				time.Sleep(100 * time.Millisecond)
+			}
+			f.wantHeld(held)
+		})
+	})
+	t.Run("all restart at once: no locks for MaxTTL, and errors say how long", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 5, func(f *fixture) {
+			f.admitAll()
+			a := f.process(redlock.Config{TTL: time.Minute})
+			la := f.mustLock(&a.user, "k")
+			for _, n := range f.nodes {
+				n.RestartEmpty()
+			}
+			restarted := time.Now()
+			f.wantNoVote(f.tryLock(&a.user, "other")) // first contact: the quarantine starts
+			time.Sleep(10 * time.Second)
+			round := f.wantNoVote(f.tryLock(&a.user, "other"))
+			if want := time.Minute - time.Since(restarted); !near(round.Remaining, want) {
+				f.Errorf("remaining %v, want %v", round.Remaining, want)
+			}
+			text := a.log.String()
+			l, err := a.Lock(f.withTimeout(5*time.Minute), "k")
+			if err != nil {
+				f.Fatal(err)
+			}
+			f.wantTook(restarted, time.Minute, time.Minute+2*time.Second)
+			f.wantLost(la)
+			if l.Token() <= la.Token() {
+				f.Errorf("token %d after %d", l.Token(), la.Token())
+			}
+			text = strings.TrimPrefix(a.log.String(), text)
+			until := restarted.Add(time.Minute).UTC().Format("15:04:0")
+			if n := strings.Count(text, "Lock is waiting"); n != 1 || !strings.Contains(text, until) {
+				f.Errorf("%d log lines say that Lock is waiting until %s.., want one:\n%s", n, until, text)
+			}
+		})
+	})
+	t.Run("a new cluster waits once, unless an operator calls Admit", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			a := f.process(redlock.Config{})
+			f.wantNoVote(f.tryLock(&a.user, "k"))
+			f.wantErr(a.Admit(f.Context()))
+			f.mustLock(&a.user, "k")
+			for i, n := range a.Nodes(f.Context()) {
+				if n.Err != nil || !n.VotesFrom.IsZero() {
+					f.Errorf("node %d: votes from %v, %v; want always", i+1, n.VotesFrom, n.Err)
+				}
+			}
+			b := f.process(redlock.Config{}) // Admit applies to all clients
+			f.wantErr(f.tryLock(&b.user, "k"), redlock.ErrHeld)
+			f.nodes[0].RestartEmpty() // but not to a later dataset
+			f.nodes[1].RestartEmpty()
+			f.wantNoVote(f.tryLock(&b.user, "other"))
+		})
+	})
+}
+
+// G5: other admissions, at the same time or later, do not change when a node votes.
+func TestG5TwoAdmissions(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		for i, n := range f.nodes {
+			n.Faults().DelayRequests(fakenode.Jitter(uint64(i), 0, 10*time.Millisecond))
+		}
+		var all sync.WaitGroup
+		began := time.Now()
+		for range 5 {
+			p := f.process(redlock.Config{})
+			all.Go(func() { f.wantNoVote(f.tryLock(&p.user, "k")) })
+		}
+		all.Wait()
+		time.Sleep(time.Second) // for the nodes that answer after the verdict
+		from := make([]string, len(f.nodes))
+		for i, n := range f.nodes {
+			from[i], _ = n.HGet("ql:node", "from")
+		}
+		for range 5 {
+			time.Sleep(time.Second)
+			p := f.process(redlock.Config{})
+			f.wantNoVote(f.tryLock(&p.user, "k"))
+		}
+		for i, n := range f.nodes {
+			if got, _ := n.HGet("ql:node", "from"); got != from[i] {
+				f.Errorf("node %d votes from %s, and from %s after more admissions", i+1, from[i], got)
+			}
+		}
+		p := f.process(redlock.Config{})
+		l, err := p.Lock(f.withTimeout(time.Minute), "k")
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.wantTook(began, 10*time.Second, 11*time.Second)
+		f.wantHeld(l)
+	})
+}
+
+// R5: in the guard record, "since" is when the dataset began and "from" is when the node starts to
+// vote. If a node restarts while an admission is in flight, its quarantine may start again.
+func TestR5Admissions(t *testing.T) {
+	t.Parallel()
+	t.Run("Admit does not change since", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			a := f.process(redlock.Config{})
+			f.wantNoVote(f.tryLock(&a.user, "k"))
+			a.Nodes(f.Context()) // reaches the nodes that the verdict skipped
+			since, _ := f.nodes[0].HGet("ql:node", "since")
+			time.Sleep(5 * time.Second)
+			f.wantErr(a.Admit(f.Context()))
+			after, _ := f.nodes[0].HGet("ql:node", "since")
+			from, _ := f.nodes[0].HGet("ql:node", "from")
+			if after != since || from != "0" {
+				f.Errorf("since %s, from %s; want %s, 0", after, from, since)
+			}
+		})
+	})
+	t.Run("a late admission never lets the node vote sooner", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			n, old := f.nodes[0], f.nodes[0].ReplicationID()
+			n.RestartEmpty()
+			other := f.process(redlock.Config{})
+			f.wantNoVote(f.tryLock(&other.user, "k"))
+			other.Nodes(f.Context()) // reaches the nodes that the verdict skipped
+			from, _ := n.HGet("ql:node", "from")
+			time.Sleep(3 * time.Second)
+			late := &redisnode.Batch{Calls: []redisnode.Call{{Command: nodetest.Admit(
+				nodetest.KeysOf("", "k"),
+				time.Second, 0, "", nodetest.Dataset{Identity: old, Replicas: "0"})}}}
+			if err := n.Exec(f.Context(), late); err != nil || late.Calls[0].Err != nil {
+				f.Fatal(err, late.Calls[0].Err)
+			}
+			f.wantNoVote(f.tryLock(&other.user, "k"))
+			other.Nodes(f.Context())
+			if id, _ := f.nodes[0].HGet("ql:node", "id"); id != f.nodes[0].ReplicationID() {
+				f.Errorf("the guard record is for %s, but the dataset is %s", id, f.nodes[0].ReplicationID())
+			}
+			if after, _ := f.nodes[0].HGet("ql:node", "from"); after < from {
+				f.Errorf("votes from %s after a late admission, before it was %s", after, from)
+			}
+		})
+	})
+}
+
+const (
+	shortTTL = time.Minute     // one application's MaxTTL
+	longTTL  = 5 * time.Minute // another application's MaxTTL
+)
+
+// P6: a node that loses its data also loses the largest MaxTTL of its clients. The other nodes
+// still have it.
+func TestP6DifferentMaxTTL(t *testing.T) {
+	t.Parallel()
+	t.Run("the largest counts", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
+			y := f.process(redlock.Config{TTL: longTTL, NodeTimeout: time.Second})
+			f.mustLock(&y.user, "k", redlock.WithoutRenewal())
+			y.cut(true, 0, 1, 2)
+			f.nodes[0].RestartEmpty()
+			f.nodes[1].RestartEmpty()
+			x := f.process(redlock.Config{TTL: shortTTL, NodeTimeout: time.Second})
+			for range 29 {
+				round := f.wantNoVote(f.tryLock(&x.user, "k"))
+				if round.Remaining <= 0 || round.Remaining > longTTL {
+					f.Errorf("remaining %v, want up to %v", round.Remaining, longTTL)
+				}
+				time.Sleep(10 * time.Second)
+			}
+			time.Sleep(11 * time.Second)
+			f.wantErr(f.tryLock(&x.user, "k"))
+		})
+	})
+	t.Run("even if the client learns it after the vote", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
+			y := f.process(redlock.Config{TTL: longTTL, NodeTimeout: time.Second})
+			y.cut(true, 1) // Y holds nodes 1 and 3; node 2 never learns its MaxTTL
+			ly := f.mustLock(&y.user, "k", redlock.WithoutRenewal())
+			y.cut(true, 0, 2)
+			f.nodes[0].RestartEmpty()
+			z := f.process(redlock.Config{TTL: shortTTL})
+			z.cut(true, 1, 2) // Z admits node 1 without knowing Y's MaxTTL
+			f.wantNoVote(f.tryLock(&z.user, "k"))
+			time.Sleep(shortTTL + time.Second)
+
+			x := f.process(redlock.Config{TTL: shortTTL})
+			delayReplies(20*time.Millisecond, f.nodes[2]) // reports the larger MaxTTL after node 1 has voted,
+			delayReplies(50*time.Millisecond, f.nodes[1]) // but before node 2 completes a majority
+			lx, err := x.TryLock(f.Context(), "k")
+			f.wantAtMostOneValid(ly, lx)
+			if err == nil {
+				f.Fatal("got the lock with the vote of a node that should be quarantined")
+			}
+			time.Sleep(time.Second)
+			if text, there := f.nodes[0].Get("k"); there && strings.Contains(text, "x") {
+				f.Errorf("key %s stays on a node without a vote", text)
+			}
+			f.wantKeys("k", 1)
+		})
+	})
+	void := func(t *testing.T, lostRelease bool) {
+		t.Parallel()
+		inBubble(t, 5, func(f *fixture) {
+			f.admitAll()
+			y := f.process(redlock.Config{TTL: longTTL})
+			y.cut(true, 1, 2, 3) // stores its MaxTTL on nodes 1 and 5
+			f.wantNoVote(f.tryLock(&y.user, "other"))
+			y.cut(true, 0, 4)
+			f.nodes[0].RestartEmpty()
+			z := f.process(redlock.Config{TTL: shortTTL})
+			z.cut(true, 1, 2, 3, 4)
+			f.wantNoVote(f.tryLock(&z.user, "k"))
+			time.Sleep(shortTTL + time.Second)
+
+			// For X, node 1 grants the lock, and then node 5 reports the larger MaxTTL. Nodes 2, 3
+			// and 4 are a majority without node 1.
+			x := f.process(redlock.Config{TTL: shortTTL})
+			delayReplies(20*time.Millisecond, f.nodes[4])
+			delayReplies(50*time.Millisecond, f.nodes[1:4]...)
+			f.nodes[0].OnExec(func(name string, _ []string) { // fails the cleanup
+				if name == "release" && lostRelease {
+					f.nodes[0].Refuse("OOM no", "release")
+				}
+			})
+			l := f.mustLock(&x.user, "k", redlock.WithoutRenewal())
+			time.Sleep(time.Second)
+			if _, there := f.nodes[0].Get("k"); there != lostRelease {
+				f.Fatalf("node 1 has the key: %v, want %v", there, lostRelease)
+			}
+			// Nodes 2 and 5 lose their data. Only nodes 3 and 4 are left, and node 1 must not count
+			// as the third.
+			f.nodes[1].RestartEmpty()
+			f.nodes[4].RestartEmpty()
+			if err := l.Extend(f.Context()); err == nil {
+				f.Error("the extend counted a node that had no vote")
+			}
+		})
+	}
+	t.Run("a void vote is released, even if the lock is won", func(t *testing.T) { void(t, false) })
+	t.Run("an unreleased void vote never counts in an extend", func(t *testing.T) { void(t, true) })
+}
