@@ -49,10 +49,10 @@ func (c *Client) do(
 		}
 	}()
 	l.mu.Lock()
-	l.caller = callerWatch{}
+	l.warnIfForgotten = false
 	held := l.deriveContext(ctx)
 	l.mu.Unlock()
-	return whileHolding(func() error { return fn(held, l) })
+	return fn(held, l)
 }
 
 // unlockAfterWork releases the lock, and returns an error if the lock did not last until now. That
@@ -137,7 +137,7 @@ func doAll(
 		at, _ := slices.BinarySearch(sorted, name)
 		locks[i] = set.locks[at]
 	}
-	return whileHolding(func() error { return fn(set, locks) })
+	return fn(set, locks)
 }
 
 // checkDoAll validates the arguments of DoAll.
@@ -187,7 +187,7 @@ func (s *lockSet) acquire(names []string, take takeFunc, opts []LockOption) erro
 		}
 		s.locks = append(s.locks, l)
 		l.mu.Lock()
-		l.caller = callerWatch{}
+		l.warnIfForgotten = false
 		l.cancelAtEnd(s.cancel)
 		l.mu.Unlock()
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -80,12 +81,13 @@ func TestADetachedCallWaitsAndWarnsOnce(t *testing.T) {
 	} {
 		inBubble(t, 1, func(f *fixture) {
 			var logs logBuffer
-			u, inner := f.user(redlock.Config{Logger: logs.logger()}), make(chan error)
+			u := f.user(redlock.Config{Logger: logs.logger(), TTL: time.Minute})
+			inner := make(chan error)
 			f.wantErr(u.Do(f.Context(), "k", func(ctx context.Context, _ *redlock.Lock) error {
 				ctx, cancel := context.WithTimeout(detach(ctx), time.Hour)
 				f.Cleanup(cancel)
 				go func() { inner <- u.Do(ctx, "k", workFor(0)) }()
-				time.Sleep(30 * time.Second)
+				time.Sleep(8 * time.Minute)
 				return nil
 			}))
 			f.wantErr(<-inner)
@@ -123,28 +125,68 @@ func TestDeadlocksThatBeginTogetherAreAllNamed(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 1, func(f *fixture) {
 		var logs logBuffer
-		u := f.user(redlock.Config{Logger: logs.logger()})
+		u := f.user(redlock.Config{Logger: logs.logger(), TTL: time.Minute})
 		for _, name := range []string{"a", "b"} {
 			go u.Lock(context.WithoutCancel(f.mustLock(u, name).Context()), name)
 		}
-		time.Sleep(3 * time.Minute)
+		time.Sleep(8 * time.Minute)
 		if got := logs.String(); !strings.Contains(got, "name=a") || !strings.Contains(got, "name=b") {
 			f.Errorf("logged %q, want a warning for each lock", got)
 		}
 	})
 }
 
-func TestAnUnwatchedLockIsReportedAfterAnHour(t *testing.T) {
+func TestANestedCallInASemaphoreWarnsOnlyIfItIsFull(t *testing.T) {
+	t.Parallel()
+	const workers = 3
+	for slots, stuck := range map[int]bool{workers - 1: true, workers: true, workers + 1: false} {
+		inBubble(t, 1, func(f *fixture) {
+			var logs logBuffer
+			u := f.user(redlock.Config{Logger: logs.logger(), TTL: time.Minute})
+			ctx, names := f.withTimeout(6*time.Minute), redlock.Slots("k", slots)
+			var all sync.WaitGroup
+			for range workers {
+				all.Go(func() {
+					err := u.DoAny(ctx, names, func(ctx context.Context, _ *redlock.Lock) error {
+						time.Sleep(time.Second)
+						return u.DoAny(ctx, names, workFor(time.Second))
+					})
+					if !stuck {
+						f.wantErr(err)
+					}
+				})
+			}
+			all.Wait()
+			if got := strings.Contains(logs.String(), `deadlock" name=k`); got != stuck {
+				f.Errorf("%d slots: logged %q, want a warning: %v", slots, &logs, stuck)
+			}
+		})
+	}
+}
+
+func TestALongWaitForChangingOrOtherHoldersLogsNoWarning(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 1, func(f *fixture) {
 		var logs logBuffer
-		u := f.user(redlock.Config{Logger: logs.logger(), TTL: time.Minute})
-		forgotten, _ := u.Lock(context.Background(), "forgotten")
-		leader, _ := u.Lock(context.Background(), "leader")
-		f.wantErr(u.Do(leader.Context(), "work", workFor(62*time.Minute)))
-		f.wantHeld(forgotten)
-		if got := logs.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "name=forgotten") {
-			f.Errorf("logged %q, want one warning, for the forgotten lock", got)
+		cfg := redlock.Config{Logger: logs.logger(), TTL: time.Minute}
+		u, standby := f.user(cfg), f.user(cfg) // with the same identity
+		var all sync.WaitGroup
+		for range 4 {
+			all.Go(func() { f.wantErr(u.Do(f.Context(), "hot", workFor(4*time.Minute))) })
+		}
+		for _, each := range []*user{u, standby} {
+			all.Go(func() { f.wantErr(each.Do(f.Context(), "slow", workFor(8*time.Minute))) })
+			// The scheduler waits for a lease as long as its holder lives.
+			all.Go(func() {
+				l, err := sealed.Open(u.Client).Lock(f.Context(), "ql:lease", 0)
+				f.wantErr(err)
+				time.Sleep(8 * time.Minute)
+				f.wantErr(l.Unlock(f.Context()))
+			})
+		}
+		all.Wait()
+		if logs.String() != "" {
+			f.Errorf("logged %q, want nothing", &logs)
 		}
 	})
 }
@@ -153,14 +195,15 @@ func TestAForgottenLockIsReportedOnceAndStaysHeld(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 1, func(f *fixture) {
 		var logs logBuffer
-		u := f.user(redlock.Config{Logger: logs.logger()})
-		request, end := context.WithCancel(f.Context())
-		a, _ := u.TryLock(request, "a")
-		f.wantHeld(a)
+		u := f.user(redlock.Config{Logger: logs.logger(), TTL: 5 * time.Minute})
+		a, _ := u.TryLock(f.Context(), "a")
 		b, _ := u.Lock(f.withTimeout(time.Second), "b")
-		c, _ := u.LockAny(request, []string{"c"})
-		end()
-		time.Sleep(11 * time.Minute)
+		c, _ := u.LockAny(f.Context(), []string{"c"})
+		f.wantHeld(b) // a holder that uses its lock's context is no exception
+		if time.Sleep(59 * time.Minute); logs.String() != "" {
+			f.Errorf("logged %q within an hour, want nothing", &logs)
+		}
+		time.Sleep(10 * time.Minute)
 		for _, l := range []*redlock.Lock{a, b, c} {
 			f.wantHeld(l)
 			if strings.Count(logs.String(), "name="+l.Name()) != 1 {
@@ -170,36 +213,25 @@ func TestAForgottenLockIsReportedOnceAndStaysHeld(t *testing.T) {
 	})
 }
 
-func TestHealthyLongHoldsAndWaitsLogNoWarning(t *testing.T) {
+func TestALockThatCannotBeForgottenLogsNoWarning(t *testing.T) {
 	t.Parallel()
-	const long = 6 * time.Minute
 	for name, hold := range waysToHold {
-		t.Run(name, func(t *testing.T) {
-			inBubble(t, 1, func(f *fixture) {
-				var logs logBuffer
-				cfg := redlock.Config{Logger: logs.logger(), TTL: time.Minute}
-				u, standby := f.user(cfg), f.user(cfg) // with the same identity
-				_, err := u.LockAny(f.Context(), []string{"for the whole process"})
-				f.wantErr(err)
-				_, err = u.Lock(f.withTimeout(time.Second), "limited", redlock.WithMaxHold(time.Hour))
-				f.wantErr(err)
-				var all sync.WaitGroup
-				for range 7 {
-					all.Go(func() { f.wantErr(u.Do(f.Context(), "hot", workFor(time.Minute))) })
-				}
-				for range 2 {
-					all.Go(func() { f.wantErr(u.Do(f.Context(), "slow", workFor(long))) })
-				}
-				f.wantErr(hold(f.withTimeout(time.Second), u, func(context.Context) error {
-					all.Go(func() { f.wantErr(standby.Do(f.Context(), "k", workFor(0))) })
-					time.Sleep(long)
-					return nil
-				}))
-				all.Wait()
-				if logs.String() != "" {
-					f.Errorf("logged %q, want nothing", &logs)
-				}
-			})
+		if name == "Lock" {
+			continue
+		}
+		inBubble(t, 1, func(f *fixture) {
+			var logs logBuffer
+			u := f.user(redlock.Config{Logger: logs.logger(), TTL: 5 * time.Minute})
+			f.mustLock(u, "limited", redlock.WithMaxHold(2*time.Hour))
+			_, err := sealed.Open(u.Client).TryLock(f.Context(), "ql:reserved")
+			f.wantErr(err)
+			f.wantErr(hold(f.Context(), u, func(context.Context) error {
+				time.Sleep(70 * time.Minute)
+				return nil
+			}))
+			if logs.String() != "" {
+				f.Errorf("%s: logged %q, want nothing", name, &logs)
+			}
 		})
 	}
 }

@@ -2,6 +2,7 @@ package redlock
 
 import (
 	"container/heap"
+	"slices"
 	"sync"
 	"time"
 )
@@ -146,6 +147,13 @@ func (r *renewer) all() []*Lock {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return append([]*Lock(nil), r.locks...)
+}
+
+// has reports whether a lock of that name is held.
+func (r *renewer) has(name string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.ContainsFunc(r.locks, func(l *Lock) bool { return l.name == name })
 }
 
 // close stops the timer and returns the locks that are held.

@@ -1,9 +1,6 @@
 package redlock
 
-import (
-	"sync"
-	"sync/atomic"
-)
+import "sync"
 
 // waitQueues holds the waiting Lock calls of one client, in one FIFO queue per name. Only the call
 // at the head of a queue asks the nodes. A queue is removed when it becomes empty.
@@ -28,7 +25,6 @@ type waitQueue struct {
 type queueEntry struct {
 	turn       chan struct{} // closed on reaching the head; nil if it started there
 	prev, next *queueEntry
-	suspect    atomic.Bool // the call may be nested, and relies on the head to warn of that
 }
 
 // join appends an entry to the queue for name.
@@ -95,20 +91,6 @@ func (qs *waitQueues) last(name string) *RoundError {
 		return q.lastErr
 	}
 	return nil
-}
-
-// hasSuspect reports whether any entry in the queue for name is suspect.
-func (qs *waitQueues) hasSuspect(name string) bool {
-	qs.mu.Lock()
-	defer qs.mu.Unlock()
-	if q := qs.byName[name]; q != nil {
-		for e := q.first; e != nil; e = e.next {
-			if e.suspect.Load() {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // length returns the number of calls in the queue for name.
