@@ -37,7 +37,9 @@
 // # Design
 //
 // The algorithm is Redlock, as described in "Distributed Locks with Redis". docs/design.md follows
-// one lock through the code. Where the specification leaves a choice, it works as follows:
+// one lock through the code. This package builds on package quorum, and does not import gocron.
+//
+// Where the specification leaves a choice, it works as follows:
 //   - When contenders split the votes, they settle on a winner among themselves.
 //   - A release wakes the client that has waited longest in Lock.
 //   - Unlock and failed attempts clean up in the background.

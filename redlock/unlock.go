@@ -84,9 +84,10 @@ func (l *Lock) release(ctx context.Context) *releaseCall {
 	l.lastRelease = call
 	call.lostBefore, call.retry = l.state == lost, l.releaseSent
 	l.releaseSent = l.releaseSent || !call.lostBefore
+	keep := max(l.options.minHold-call.held, 0)
 	l.mu.Unlock()
 	defer l.mu.Lock()
-	l.hold.ReleaseContext(ctx, max(l.options.minHold-call.held, 0), call.decided)
+	l.hold.ReleaseContext(ctx, keep, call.decided)
 	return call
 }
 

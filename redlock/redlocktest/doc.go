@@ -30,4 +30,6 @@
 // Passing a node index or a client that does not exist fails the test, because the call would test
 // nothing. If Start was given no t, Close returns the error instead. Nothing in this package
 // panics.
+//
+// Import it only from tests: it depends on package testing and on a Lua interpreter.
 package redlocktest

@@ -7,4 +7,6 @@
 //
 //	redlock.New(redlock.Config{...}) ──┬── client.Lock(ctx, name)
 //	                                   └── redsync.New(redsyncpool.Pools(client)...)
+//
+// No other package of this module makes a program depend on redsync.
 package redsyncpool

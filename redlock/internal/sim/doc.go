@@ -32,4 +32,6 @@
 //   - Every key except ql:node expires.
 //   - At the end, every name can be locked again, all keys are gone, and no goroutine is left (the
 //     bubble checks this).
+//
+// It may import redlock and the packages below it, and nothing of schedule.
 package sim

@@ -1,0 +1,179 @@
+package redlock
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+)
+
+// DoAll is like Do for several names. It takes them one by one in sorted order, so calls of DoAll
+// cannot deadlock each other, and it holds the earlier locks while it waits for the next. The
+// options apply to each lock, from when that lock is won.
+//
+// locks[i] is the lock of names[i]; equal names share one lock. The context passed to fn ends when
+// ctx or any of the locks ends.
+//
+// If a name is invalid or names is empty, the error matches ErrInvalid and nothing is sent. If a
+// lock is lost before the last one is won, fn is not called and the error matches ErrLost. DoAll
+// releases all its locks before it returns. WithMinHold applies only if fn was called.
+func (c *Client) DoAll(
+	ctx context.Context, names []string, fn func(context.Context, []*Lock) error,
+	opts ...LockOption,
+) error {
+	for _, name := range names {
+		if ctx != nil && c.endsWithLock(ctx, name) {
+			return withOp("do", name, errNested)
+		}
+	}
+	return doAll(ctx, names, c.Lock, fn, opts)
+}
+
+// TryDoAll is like DoAll, but does not wait for a holder. If any name is taken, fn is not called
+// and the error matches ErrHeld.
+func (c *Client) TryDoAll(
+	ctx context.Context, names []string, fn func(context.Context, []*Lock) error,
+	opts ...LockOption,
+) error {
+	return doAll(ctx, names, c.TryLock, fn, opts)
+}
+
+// doAll acquires the locks with take, calls fn, and releases the locks.
+func doAll(
+	ctx context.Context, names []string, take takeFunc, fn func(context.Context, []*Lock) error,
+	opts []LockOption,
+) (err error) {
+	if err := checkDoAll(ctx, names, fn); err != nil {
+		return withOp("do", "", err)
+	}
+	locks := make([]*Lock, len(names))
+	sorted := slices.Compact(slices.Sorted(slices.Values(names)))
+	set := &lockSet{parent: ctx}
+	set.Context, set.cancel = context.WithCancelCause(ctx)
+	defer set.cancel(nil)
+	if err := set.acquire(sorted, take, opts); err != nil {
+		set.abandon(ctx)
+		return err
+	}
+	defer func() {
+		if ended := set.unlockAfterWork(ctx); ended != nil {
+			err = errors.Join(err, ended)
+		}
+	}()
+	for i, name := range names {
+		at, _ := slices.BinarySearch(sorted, name)
+		locks[i] = set.locks[at]
+	}
+	return fn(set, locks)
+}
+
+// checkDoAll validates the arguments of DoAll.
+func checkDoAll(
+	ctx context.Context, names []string, fn func(context.Context, []*Lock) error,
+) error {
+	switch {
+	case ctx == nil:
+		return invalid("the context is nil")
+	case fn == nil:
+		return invalid("fn is nil")
+	case len(names) == 0:
+		return invalid("names is empty; pass at least one name, or call fn without a lock;"+
+			" %s", slotsHint)
+	}
+	return checkNames(names)
+}
+
+// checkNames returns the error of the first invalid name.
+func checkNames(names []string) error {
+	for i, name := range names {
+		if err, ok := errors.AsType[*invalidError](checkName(name)); ok {
+			return invalid("names[%d]: %s", i, err.text)
+		}
+	}
+	return nil
+}
+
+// A lockSet holds the locks of one DoAll. It is also a context that ends with any of them, and that
+// reads the clocks as a lockContext does.
+type lockSet struct {
+	context.Context
+	parent context.Context
+	cancel context.CancelCauseFunc
+	locks  []*Lock // in the order of their names; constant once acquire has returned
+}
+
+// acquire takes the names in order. It stops when one of them fails, or an earlier lock ends.
+func (s *lockSet) acquire(names []string, take takeFunc, opts []LockOption) error {
+	for _, name := range names {
+		l, err := take(s.Context, name, opts...)
+		if err != nil {
+			if ended := s.interruption(); ended != nil {
+				return ended // err says only that the context was canceled
+			}
+			return err
+		}
+		s.locks = append(s.locks, l)
+		l.mu.Lock()
+		l.warnIfForgotten = false
+		l.cancelAtEnd(s.cancel)
+		l.mu.Unlock()
+	}
+	return s.interruption()
+}
+
+// interruption returns the error of the first lock that was lost or closed, or nil.
+func (s *lockSet) interruption() error {
+	for _, l := range s.locks {
+		if err := l.interruption(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// abandon releases the locks without regard to WithMinHold, because no work was done.
+func (s *lockSet) abandon(ctx context.Context) {
+	for _, l := range s.locks {
+		l.mu.Lock()
+		l.options.minHold = 0
+		l.mu.Unlock()
+	}
+	_ = s.unlockAfterWork(ctx) // a loss does not matter now
+}
+
+// unlockAfterWork is Lock.unlockAfterWork for all locks. It limits the releases in flight, so
+// that a long list does not time out in the send queues.
+func (s *lockSet) unlockAfterWork(ctx context.Context) error {
+	errs := make([]error, len(s.locks))
+	workers := min(len(s.locks), closeSlowWindow)
+	var releasing sync.WaitGroup
+	for first := range workers {
+		releasing.Go(func() {
+			for i := first; i < len(s.locks); i += workers {
+				errs[i] = s.locks[i].unlockAfterWork(ctx)
+			}
+		})
+	}
+	releasing.Wait()
+	return errors.Join(errs...)
+}
+
+// Value also answers scopeKey.
+func (s *lockSet) Value(key any) any {
+	if key == (scopeKey{}) {
+		return scope{s.Context, s.parent, s.locks}
+	}
+	return s.Context.Value(key)
+}
+
+// Err checks the validity of the locks first.
+func (s *lockSet) Err() error {
+	_ = s.interruption()
+	return s.Context.Err()
+}
+
+// Done checks the validity of the locks first.
+func (s *lockSet) Done() <-chan struct{} {
+	_ = s.interruption()
+	return s.Context.Done()
+}

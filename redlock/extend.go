@@ -1,0 +1,105 @@
+package redlock
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// Extend resets the lock to its full TTL, counted from now. It is needed only with WithoutRenewal.
+// It asks the nodes once and blocks until a majority has answered, for at most NodeTimeout, or
+// until ctx ends. Only nodes that still have the key count; the key is restored on the others
+// afterwards.
+//
+// Errors:
+//
+//   - ErrLost: the validity had expired, or the keys were gone from a majority of the nodes.
+//   - ErrNoQuorum: too few nodes answered. The lock stays usable until Until.
+//   - The error of ctx: the lock also stays usable until Until.
+//   - ErrNotHeld: the lock was released.
+//   - ErrClosed: the client is closed.
+//
+// Extend does not move the limit of WithMaxHold; ExtendFor does.
+func (l *Lock) Extend(ctx context.Context) error { return l.extendNow(ctx, nil) }
+
+// ExtendFor confirms the lock with a majority as Extend does, and then limits it to d from now, as
+// WithMaxHold does. The new limit replaces the old one, even if it is earlier. The keys keep their
+// short TTL, so d may be far longer than that.
+//
+// The errors are those of Extend. After ErrNoQuorum the old limit applies; if ctx ended first,
+// either limit may apply. The error matches ErrInvalid if d is too short to leave any validity, or
+// if it exceeds the TTL of a lock WithoutRenewal.
+func (l *Lock) ExtendFor(ctx context.Context, d time.Duration) error { return l.extendNow(ctx, &d) }
+
+// extendNow is ExtendFor, or Extend if d is nil.
+func (l *Lock) extendNow(ctx context.Context, d *time.Duration) error {
+	if l == nil || l.client == nil {
+		return &RoundError{Op: "extend", kinds: []error{ErrNotHeld}}
+	}
+	if ctx == nil {
+		return withOp("extend", l.name, invalid("the context is nil"))
+	}
+	if err := ctx.Err(); err != nil {
+		return &RoundError{Op: "extend", Name: l.name, kinds: []error{err}}
+	}
+	result := make(chan error, 1)
+	l.mu.Lock()
+	l.checkExpiry()
+	if l.state != held {
+		defer l.mu.Unlock()
+		return l.endedError("extend")
+	}
+	now := l.client.clock.Now()
+	ttl, limit, err := l.planExtend(now, d)
+	if err != nil {
+		l.mu.Unlock()
+		return err
+	}
+	l.extend(ctx, now, ttl, limit, func(extension quorum.Extension, err error) {
+		if err == nil {
+			l.mu.Lock()
+			if l.state == held {
+				l.renewAt = extension.Started.Add(l.options.renewInterval())
+				l.client.renewer.schedule(l, l.nextDue())
+			}
+			l.mu.Unlock()
+		}
+		result <- err
+	})
+	l.mu.Unlock()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		e := l.client.roundError("extend", l.name, nil)
+		e.kinds = []error{ErrNoQuorum, ctx.Err()}
+		e.detail = "the context ended before the nodes had decided"
+		return e
+	}
+}
+
+// planExtend returns the TTL and the limit for a call of Extend or, if d is not nil, of ExtendFor.
+// Called with l.mu held.
+func (l *Lock) planExtend(
+	now clock.Reading, d *time.Duration,
+) (ttl, limit time.Duration, err error) {
+	if d == nil {
+		ttl, ok := l.extendTTL(now)
+		if !ok && ttl < time.Millisecond { // WithMaxHold leaves no time to ask for
+			return 0, 0, &RoundError{Op: "extend", Name: l.name, kinds: []error{ErrInvalid},
+				detail: "WithMaxHold has been reached"}
+		}
+		return ttl, 0, nil
+	}
+	ttl, limit = min(*d, l.options.fullTTL), min(*d, never)
+	switch {
+	case ttl <= 0 || vote.Drift(ttl, l.options.driftFactor) >= ttl:
+		err = invalid("ExtendFor(%v): leaves no validity; pass a longer time, or call Unlock", *d)
+	case l.options.noRenewal && limit > ttl:
+		err = invalid("ExtendFor(%v): above the lock's TTL, %v; remove WithoutRenewal", *d, ttl)
+	}
+	return ttl, limit, withOp("extend", l.name, err)
+}

@@ -1,0 +1,139 @@
+package redlock
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// A NodeStatus is the state of one node.
+type NodeStatus struct {
+	Node, Version string // address as configured, without password; redis_version
+	Primary       string // on a Redis Cluster, the address of the slot's primary; otherwise ""
+	Reachable     bool
+	Joining       bool          // it is in Config.Joining: not contacted, and Err says so
+	Latency       time.Duration // of one round trip
+	ClockOffset   time.Duration // its wall clock minus this machine's
+	VotesFrom     time.Time     // start of voting by its own clock, past or future; zero: always
+	MaxTTL        time.Duration // the largest that any client has stored; 0: none yet
+	GuardOff      bool          // restarts may go unnoticed: guard disabled, or INFO refused
+	Warnings      []string      // what an operator should know
+	Err           error         // a *NodeError that says why it does not vote; nil: it votes
+}
+
+// Nodes asks every node for its state. It blocks until all have answered, for at most NodeTimeout,
+// or until ctx ends. For a new node this counts as the first contact, so the node votes MaxTTL
+// later.
+func (c *Client) Nodes(ctx context.Context) []NodeStatus {
+	if !c.initialized() {
+		return nil
+	}
+	if ctx == nil {
+		ctx = context.Background()
+	}
+	var all []NodeStatus
+	if c.isClosed() { // a closed client contacts no node
+		for i := range c.engine.Nodes() {
+			name := c.engine.NodeName(i)
+			all = append(all, NodeStatus{Node: name,
+				Err: &NodeError{Node: name, Op: "vote", Err: ErrClosed}})
+		}
+		return all
+	}
+	reports := c.engine.Survey(ctx)
+	unsafeLists := c.lists.warnings()
+	for i, r := range reports {
+		s := NodeStatus{Node: c.engine.NodeName(i), Version: r.Version, Reachable: r.Reachable,
+			Latency: r.Latency, ClockOffset: r.Offset, VotesFrom: r.VotesFrom,
+			MaxTTL: r.MaxTTL, GuardOff: r.GuardOff, Joining: r.Joining, Warnings: r.Warnings,
+			Primary: slotPrimary(r)}
+		if !r.Joining {
+			s.Warnings = slices.Concat(r.Warnings, unsafeLists)
+		}
+		if r.Err != nil {
+			s.Err = &NodeError{Node: s.Node, Op: "vote", Err: explain(r.Err)}
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+// slotPrimary returns the address of the slot's primary, or "" if the node is no Redis Cluster.
+func slotPrimary(r quorum.NodeReport) string {
+	if !r.FollowsSlot {
+		return ""
+	}
+	return safetext.Text(r.Server)
+}
+
+// Prefix returns Config.Prefix.
+func (c *Client) Prefix() string {
+	if !c.initialized() {
+		return ""
+	}
+	return c.cfg.Prefix
+}
+
+// ClockOffset returns how far this machine's wall clock is behind the median of the nodes' clocks.
+// Add it to time.Now to get the nodes' time. It is 0 until a majority of the nodes has answered
+// once.
+func (c *Client) ClockOffset() time.Duration {
+	if !c.initialized() {
+		return 0
+	}
+	offset, _ := c.engine.Offset()
+	return offset
+}
+
+// Admit ends the quarantine of nodes, so that they vote immediately instead of after Config.MaxTTL.
+// It is for an operator who knows that the nodes are new, or cannot have lost a lock that is still
+// held. Do not call it in startup code: if a node has lost such a lock, a second client can then
+// acquire it. Fencing tokens keep increasing in either case.
+//
+// Name the nodes as in Config.Addrs, or as errors show them. Without names, Admit admits all nodes
+// except those in Config.Joining, which cannot be admitted.
+//
+// Admit blocks until the nodes have answered, for at most NodeTimeout, or until ctx ends. The error
+// joins one NodeError for each node that was not admitted; the other nodes were admitted.
+func (c *Client) Admit(ctx context.Context, nodes ...string) error {
+	if !c.initialized() {
+		return withOp("admit", "", errUninitialized)
+	}
+	if ctx == nil {
+		return withOp("admit", "", invalid("the context is nil"))
+	}
+	if err := ctx.Err(); err != nil {
+		return &RoundError{Op: "admit", kinds: []error{err}}
+	}
+	if c.isClosed() {
+		return &RoundError{Op: "admit", kinds: []error{ErrClosed}}
+	}
+	var selected vote.Set
+	var faults []error
+	if len(nodes) == 0 {
+		selected = (1<<c.engine.Nodes() - 1) &^ c.engine.Joining()
+	}
+	for _, name := range nodes {
+		found := nodesNamed(c.cfg.listedNodes(), name)
+		if found == 0 {
+			faults = append(faults, withOp("admit", "",
+				invalid("%s is not one of the nodes %q", safetext.Quoted(redisnode.AddrName(name)),
+					c.nodeNames())))
+		}
+		selected |= found
+	}
+	if len(faults) > 0 {
+		return errors.Join(faults...)
+	}
+	for _, err := range c.engine.Admit(ctx, selected) {
+		node := &NodeError{Node: c.engine.NodeName(err.Node), Op: "admit", Err: explain(err.Err)}
+		faults = append(faults, node)
+	}
+	return errors.Join(faults...)
+}
