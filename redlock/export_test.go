@@ -1,5 +1,7 @@
 package redlock
 
+import "time"
+
 // WaitQueues returns the number of names that have waiting calls.
 func (c *Client) WaitQueues() int {
 	c.queues.mu.Lock()
@@ -23,3 +25,14 @@ func (c *Client) Enqueue(name string, n int) (leave []func()) {
 	}
 	return leave
 }
+
+// EnqueueRenewal queues a renewal, as the renewer does when one is due. The lock can end before a
+// queued renewal starts.
+func (l *Lock) EnqueueRenewal() { l.client.renewer.enqueue(l) }
+
+// OnDue does what the renewer does with a lock that it has found due. The lock's validity can grow
+// in between.
+func (l *Lock) OnDue() { l.onDue() }
+
+// OnClockStep reports that the machine's clocks have missed d.
+func (c *Client) OnClockStep(d time.Duration) { c.onClockStep(d) }

@@ -98,3 +98,50 @@ func TestExtendNeverTouchesAnotherClientsKey(t *testing.T) {
 		f.wantKeys("k", 3)
 	})
 }
+
+func TestExtendForFailsIfItsLimitPassesDuringTheRound(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		l := f.mustLock(u, "k")
+		delayReplies(100*time.Millisecond, f.nodes...)
+		time.AfterFunc(50*time.Millisecond, func() { // the process is paused for 2 s
+			u.clock.mono.Add(int64(2 * time.Second))
+			u.clock.stepWall(2 * time.Second)
+		})
+		f.wantErr(l.ExtendFor(f.Context(), time.Second), redlock.ErrLost)
+		f.wantLost(l)
+	})
+}
+
+func TestALimitWithinTheValidityNeedsNoRenewal(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		l := f.mustLock(f.user(redlock.Config{}), "k")
+		began := time.Now()
+		f.wantErr(l.ExtendFor(f.Context(), 3*time.Second))
+		<-l.Lost()
+		f.wantTook(began, 2990*time.Millisecond, 3*time.Second)
+		if got := f.nodes[0].Count("extend"); got != 1 {
+			f.Errorf("got %d extends, want only that of ExtendFor", got)
+		}
+	})
+}
+
+func TestTheExtendForThatBeganLastSetsTheLimit(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		l := f.mustLock(f.user(redlock.Config{}), "k")
+		// The first call needs the slow node, and so is decided after the second.
+		f.nodes[1].Refuse("ERR not now", "extend")
+		delayReplies(100*time.Millisecond, f.nodes[2])
+		first := make(chan error)
+		go func() { first <- l.ExtendFor(f.Context(), time.Hour) }()
+		time.Sleep(10 * time.Millisecond)
+		f.nodes[1].Refuse("")
+		f.wantErr(l.ExtendFor(f.Context(), 2*time.Second))
+		f.wantErr(<-first)
+		time.Sleep(2 * time.Second)
+		f.wantLost(l)
+	})
+}

@@ -248,3 +248,14 @@ func TestF2TokensIncrease(t *testing.T) {
 		all("after the counters expired")
 	})
 }
+
+func TestRenewalsKeepTheFencingCounter(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		f.mustLock(f.user(redlock.Config{TTL: 10 * time.Minute}), "k")
+		time.Sleep(4 * time.Hour)
+		if left := f.nodes[0].TTL("ql:h:k"); left < 30*time.Minute {
+			f.Errorf("the fencing counter of a held lock expires in %v, want at least 30m", left)
+		}
+	})
+}

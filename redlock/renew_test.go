@@ -242,3 +242,19 @@ func TestLagOfRenewalsDoesNotAddUp(t *testing.T) {
 		f.wantHeld(l)
 	})
 }
+
+func TestNoRenewalStartsWithoutRenewalOrBesideAnother(t *testing.T) {
+	t.Parallel()
+	for want, opts := range [][]redlock.LockOption{{redlock.WithoutRenewal()}, nil} {
+		inBubble(t, 1, func(f *fixture) {
+			l := f.mustLock(f.user(redlock.Config{RenewEvery: time.Second}), "k", opts...)
+			delayReplies(100*time.Millisecond, f.nodes...)
+			time.Sleep(1050 * time.Millisecond)
+			l.OnDue()
+			time.Sleep(500 * time.Millisecond)
+			if got := f.nodes[0].Count("extend"); got != want {
+				f.Errorf("got %d extends, want %d", got, want)
+			}
+		})
+	}
+}

@@ -81,9 +81,9 @@ func (l *Lock) release(ctx context.Context) *releaseCall {
 	call := &releaseCall{lock: l, began: c.clock.Now()}
 	call.held = call.began.Since(l.wonAt)
 	call.wg.Add(1)
+	call.lostBefore = l.state == lost
+	call.retry = l.lastRelease != nil && !call.lostBefore
 	l.lastRelease = call
-	call.lostBefore, call.retry = l.state == lost, l.releaseSent
-	l.releaseSent = l.releaseSent || !call.lostBefore
 	keep := max(l.options.minHold-call.held, 0)
 	l.mu.Unlock()
 	defer l.mu.Lock()

@@ -176,3 +176,28 @@ func TestUnlockReportsKeysThatAMajorityLost(t *testing.T) {
 		})
 	}
 }
+
+func TestUnlockSucceedsIfTheKeysExpireWhileItIsInTransit(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		l := f.mustLock(u, "k", redlock.WithoutRenewal(), redlock.WithTTL(time.Second))
+		time.Sleep(l.Remaining() - time.Millisecond)
+		f.nodes[0].Faults().DelayRequests(fakenode.Fixed(100 * time.Millisecond))
+		f.wantErr(l.Unlock(f.Context()))
+	})
+}
+
+func TestUnlockDoesNotReportALossAgain(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		var events eventRecorder
+		u := f.user(redlock.Config{Observer: events.observer()})
+		l := f.mustLock(u, "k", redlock.WithoutRenewal())
+		<-l.Lost()
+		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost)
+		if synctest.Wait(); events.String() != "gained k, lost k" {
+			f.Errorf("got events %q, want one loss", events.String())
+		}
+	})
+}

@@ -812,3 +812,24 @@ func TestWaitErrorMatchesContextAndLastAnswer(t *testing.T) {
 		}
 	})
 }
+
+func TestAQueuedCallThatGivesUpMakesNoAttempt(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		var events eventRecorder
+		u := f.user(redlock.Config{Observer: events.observer()})
+		held := f.mustLock(f.user(redlock.Config{}), "k")
+		first := f.lockInBackground(u, "k")
+		time.Sleep(100 * time.Millisecond)
+		before := events.rounds()
+		_, err := u.Lock(f.withTimeout(100*time.Millisecond), "k")
+		f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+		if got := events.rounds() - before; got != 0 {
+			f.Errorf("got %d rounds, want none", got)
+		}
+		released := time.Now()
+		f.wantErr(held.Unlock(f.Context()))
+		<-first
+		f.wantTook(released, 0, 10*time.Millisecond) // the first call has kept its subscription
+	})
+}
