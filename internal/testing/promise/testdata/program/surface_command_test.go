@@ -191,7 +191,7 @@ func (s shell) observeOwed(client *redlock.Client) {
 		oldest = r.Tick.At
 		return r.Owed && r.Fate == schedule.FateFailed && r.Tick.Attempt > 1
 	}))
-	s.run("jobs, one owes ticks", "jobs")
+	s.run("jobs, one owes ticks", "jobs", "-match", "owing")
 	s.run("history, owed", "history", "owing")
 	must(s.T, retry(ctx, func() error { return scheduler.Skip(ctx, "owing", oldest) }))
 	must(s.T, awaitTick(ctx, client, "owing",
