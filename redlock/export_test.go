@@ -36,3 +36,6 @@ func (l *Lock) OnDue() { l.onDue() }
 
 // OnClockStep reports that the machine's clocks have missed d.
 func (c *Client) OnClockStep(d time.Duration) { c.onClockStep(d) }
+
+// StopRenewals is the step of Close that collects the held locks.
+func (c *Client) StopRenewals() { c.renewer.close() }

@@ -24,7 +24,8 @@ func TestExtendAtTheEndOfMaxHold(t *testing.T) {
 		f.wantErr(l.Extend(f.Context())) // again; the validity cannot grow
 		f.wantHeld(l)
 		<-l.Lost()
-		if cause := context.Cause(l.Context()); !strings.Contains(fmt.Sprint(cause), "WithMaxHold of 11s") {
+		cause := context.Cause(l.Context())
+		if !strings.Contains(fmt.Sprint(cause), "WithMaxHold of 11s") {
 			t.Errorf("cause %v, want WithMaxHold named", cause)
 		}
 	})
