@@ -125,12 +125,14 @@ func writeOverlay(dir string, files map[string]string) (string, error) {
 // test runs the mutant's test with additional flags for go test.
 func (m *Mutant) test(ctx context.Context, root string, flags ...string) (Result, string) {
 	// Most of the time goes into compiling, which is much faster without optimization and debug
-	// information, and with fewer garbage collections.
+	// information, and with fewer garbage collections. CI=true makes a test fail if it lacks a
+	// server. A skipped test would pass, and the mutant would seem to survive.
 	args := append([]string{"test", "-count=1", "-vet=off", "-timeout=5m", "-v", "-run", m.Run,
 		"-gcflags=github.com/quorumlock/...=-N -l -dwarf=false"}, flags...)
 	cmd := exec.CommandContext(ctx, "go", append(args, ".")...)
 	cmd.Dir = filepath.Join(root, m.Package) // it may be in another module
-	cmd.Env = append(append(os.Environ(), "GOGC=800", "RAPID_NOFAILFILE=true"), m.Env...)
+	cmd.Env = append(os.Environ(), "CI=true", "GOGC=800", "RAPID_NOFAILFILE=true")
+	cmd.Env = append(cmd.Env, m.Env...)
 	out, err := cmd.CombinedOutput()
 	return classify(string(out), err == nil), string(out)
 }

@@ -65,7 +65,7 @@ func TestRunAcceptsOnlyAMutantThatMakesAPassingTestFail(t *testing.T) {
 		"a.go":   "package a\n\nconst used, unused = 1, 2\n",
 		"a_test.go": "package a\n\nimport \"testing\"\n\n" +
 			"func TestUsed(t *testing.T) { if used != 1 { t.Fail() } }\n" +
-			"func TestFails(t *testing.T) { t.Fail() }\n",
+			"func TestFails(t *testing.T) { for i := range 500 { t.Error(\"line\", i) } }\n",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -87,5 +87,14 @@ func TestRunAcceptsOnlyAMutantThatMakesAPassingTestFail(t *testing.T) {
 	want := []string{"overlooked: SURVIVED", "syntax error: BROKEN", "failing test: BROKEN"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q in\n%v", got, want, err)
+	}
+	logs := regexp.MustCompile(`the whole output is in (.*)`).FindAllStringSubmatch(err.Error(), -1)
+	if len(logs) != len(want) {
+		t.Fatalf("got %d files of output, want %d in\n%v", len(logs), len(want), err)
+	}
+	for i, part := range []string{"--- PASS: TestUsed", "syntax error", "line 0\n"} {
+		if text, err := os.ReadFile(logs[i][1]); !strings.Contains(string(text), part) {
+			t.Errorf("%s lacks %q, error %v", logs[i][1], part, err)
+		}
 	}
 }

@@ -5,14 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"sync"
 	"time"
 )
 
 // Run tries the mutants, one on each processor, and writes a line for each to progress. A mutant
-// counts as caught only if its test passes without it. The error names the other mutants.
+// counts as caught only if its test passes without it. The error names the other mutants, and
+// for each a file in out/mutants that has the whole output of go test.
 func Run(ctx context.Context, root string, all []Mutant, progress io.Writer) error {
 	root, err := filepath.Abs(root)
 	if err != nil {
@@ -55,7 +58,7 @@ func (r *runner) try(ctx context.Context, m *Mutant) error {
 	if err == nil {
 		var output string
 		if result, output = m.Try(ctx, r.root); result != Caught {
-			err = errors.New(tail(output))
+			err = r.saveOutput(m.Name, output)
 		}
 	}
 	r.mu.Lock()
@@ -77,12 +80,32 @@ func (r *runner) baseline(ctx context.Context, m *Mutant) baseline {
 	if r.baselines[test] == nil {
 		r.baselines[test] = sync.OnceValue(func() error {
 			if result, output := m.test(ctx, r.root); result != Survived {
-				return fmt.Errorf("%s does not pass without the mutant:\n%s", test, tail(output))
+				return fmt.Errorf("%s does not pass without the mutant:\n%w", test,
+					r.saveOutput("baseline "+m.Name, output))
 			}
 			return nil
 		})
 	}
 	return r.baselines[test]
+}
+
+// notInFileName matches what a log's file name leaves out of a mutant's name.
+var notInFileName = regexp.MustCompile(`\W+`)
+
+// saveOutput writes a test's output to a new file, so that a later run does not overwrite a rare
+// failure. It returns an error with the end of the output and the path of the file.
+func (r *runner) saveOutput(name, output string) error {
+	dir := filepath.Join(r.root, "out", "mutants")
+	stamp := time.Now().Format("-20060102-150405.000")
+	path := filepath.Join(dir, notInFileName.ReplaceAllString(name, "-")+stamp+".log")
+	err := os.MkdirAll(dir, 0o755)
+	if err == nil {
+		err = os.WriteFile(path, []byte(output), 0o644)
+	}
+	if err != nil {
+		return fmt.Errorf("%s\ncannot save this output: %w", output, err)
+	}
+	return fmt.Errorf("%s\nthe whole output is in %s", tail(output), path)
 }
 
 // tail returns the end of a long output.

@@ -2,10 +2,6 @@ package integration
 
 import (
 	"context"
-	"encoding/json"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -13,45 +9,38 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/quorumlock/quorumlock/integration/internal/monotonic"
-	"github.com/quorumlock/quorumlock/internal/testing/child"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// These tests show that the history checker notices a bug in the product. Each removes one safety
-// rule from the source, builds the tests with that change, and runs a scenario on real nodes. The
-// history must be illegal with the change, and legal without it.
-
-// A mutant is a change that removes one safety rule, as in integration/mutants, with a scenario
-// that exposes it.
-type mutant struct {
-	file, old, new string
-	nodes          int
-	ttl, timeout   time.Duration // NodeTimeout
-	scenario       func(r *recorder, cfg redlock.Config)
-}
-
-var mutants = map[string]mutant{
-	"majority off by one": {
-		file: "quorum/vote/majority.go", old: "return n/2 + 1", new: "return max(n/2, 1)",
-		nodes: 5, ttl: 30 * time.Second, timeout: time.Second, scenario: disjointNodesScenario,
-	},
-	"release without owner check": {
-		file: "internal/script/release.lua", old: "if holder ~= owner then",
-		new:   "if holder == '' then",
-		nodes: 5, ttl: 30 * time.Second, timeout: time.Second, scenario: foreignReleaseScenario,
-	},
-	"nodes without the key counted": {
-		file: "quorum/vote/hold.go", old: "case t.Ours >= quorum:\n\t\treturn HoldKept",
-		new:   "case t.Ours+t.Nobody >= quorum:\n\t\treturn HoldKept",
-		nodes: 5, ttl: 6 * time.Second, timeout: time.Second, scenario: extendAfterFlushScenario,
-	},
-	"repaired keys counted": {
-		file: "internal/script/extend.lua", old: "if not holder then\n    return '0', ''",
-		new: "if not holder then\n    redis.call('SET', lock, owner, 'PX', ttl)\n" +
-			"    return '+', ''",
-		nodes: 3, ttl: 80 * time.Second, timeout: 20 * time.Second, scenario: repairRaceScenario,
-	},
+// Each scenario is a sequence of faults in which one safety rule alone prevents two holders. The
+// mutants in mutants/table_history.go remove those rules, and so show that the history checker
+// notices a bug in the product.
+func TestScenariosHaveLegalHistories(t *testing.T) {
+	t.Parallel()
+	long.Test(t)
+	for name, tc := range map[string]struct {
+		nodes            int
+		ttl, nodeTimeout time.Duration
+		scenario         func(r *recorder, cfg redlock.Config)
+	}{
+		"disjoint nodes":     {5, 30 * time.Second, time.Second, disjointNodesScenario},
+		"foreign release":    {5, 30 * time.Second, time.Second, foreignReleaseScenario},
+		"extend after flush": {5, 6 * time.Second, time.Second, extendAfterFlushScenario},
+		"repair race":        {3, 80 * time.Second, 20 * time.Second, repairRaceScenario},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := &recorder{fixture: newFixture(t, tc.nodes)}
+			r.admittedClient(redlock.Config{TTL: tc.ttl})
+			tc.scenario(r, redlock.Config{TTL: tc.ttl, NodeTimeout: tc.nodeTimeout})
+			result, htmlPath, err := r.history.check("scenario-" + strings.ReplaceAll(name, " ", "-"))
+			r.must(err)
+			if result != porcupine.Ok {
+				t.Errorf("porcupine says %v, want Ok; see %s", result, htmlPath)
+			}
+		})
+	}
 }
 
 // A recorder builds a history from the steps of a test, all on the lock "k".
@@ -200,97 +189,4 @@ func repairRaceScenario(r *recorder, cfg redlock.Config) {
 	r.must(r.Nodes[2].Unpause())
 	<-contenderDone
 	r.observe(0, first)
-}
-
-// scenarioVariable names the scenario that TestMutantScenario runs in a mutated binary.
-const scenarioVariable = "QUORUMLOCK_SCENARIO"
-
-// resultPrefix starts the line in which TestMutantScenario prints porcupine's result.
-const resultPrefix = "porcupine result: "
-
-func TestMutantScenario(t *testing.T) {
-	name := os.Getenv(scenarioVariable)
-	m, ok := mutants[name]
-	if !ok {
-		return // not started by TestTheCheckerCatchesMutants
-	}
-	t.Log(resultPrefix + string(m.checkScenario(t, name)))
-}
-
-// checkScenario runs the scenario on its own nodes and checks the history. Other processes do the
-// same concurrently, so the visualization file is named after the mutant.
-func (m mutant) checkScenario(t *testing.T, name string) porcupine.CheckResult {
-	t.Helper()
-	r := &recorder{fixture: newFixture(t, m.nodes)}
-	r.admittedClient(redlock.Config{TTL: m.ttl})
-	m.scenario(r, redlock.Config{TTL: m.ttl, NodeTimeout: m.timeout})
-	result, htmlPath, err := r.history.check("mutant-" + strings.ReplaceAll(name, " ", "-"))
-	r.must(err)
-	if htmlPath != "" {
-		r.must(os.Remove(htmlPath))
-	}
-	return result
-}
-
-func TestTheCheckerCatchesMutants(t *testing.T) {
-	t.Parallel()
-	long.Test(t)
-	for name, m := range mutants {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			if got := m.checkScenario(t, name); got != porcupine.Ok {
-				t.Errorf("without the mutation, porcupine says %v, want Ok", got)
-			}
-			cmd := exec.CommandContext(t.Context(), m.build(t), "-test.run=^TestMutantScenario$",
-				"-test.v")
-			cmd.Env = append(os.Environ(), scenarioVariable+"="+name)
-			var out strings.Builder
-			cmd.Stdout, cmd.Stderr = &out, &out
-			p, err := child.Start(cmd)
-			if err != nil {
-				t.Fatal(err)
-			}
-			<-p.Done()
-			want := resultPrefix + string(porcupine.Illegal)
-			if !p.State().Success() || !strings.Contains(out.String(), want) {
-				t.Errorf("with the mutation: %v, want %q in:\n%s", p.State(), want, &out)
-			}
-		})
-	}
-}
-
-// build compiles the test binary with the mutation. It changes no file in the tree.
-func (m mutant) build(t *testing.T) string {
-	t.Helper()
-	source, err := filepath.Abs(filepath.Join("..", m.file))
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := os.ReadFile(source)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if n := strings.Count(string(text), m.old); n != 1 {
-		t.Fatalf("%s has %q %d times, want once", m.file, m.old, n)
-	}
-	dir := t.TempDir()
-	changed, overlay := filepath.Join(dir, "changed"), filepath.Join(dir, "overlay.json")
-	replace, err := json.Marshal(map[string]any{"Replace": map[string]string{source: changed}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for path, text := range map[string]string{
-		changed: strings.Replace(string(text), m.old, m.new, 1), overlay: string(replace),
-	} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	binary := filepath.Join(dir, "mutant.test")
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", overlay,
-		"-o", binary, ".")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
-	return binary
 }
