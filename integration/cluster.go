@@ -4,10 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/missing"
 )
 
 // startTimeout limits the start of a node, excluding the time to get the image.
@@ -54,8 +55,8 @@ func ForTest(tb testing.TB, count int, opts ...Option) *Cluster {
 		c.Nodes = takeIdle(tb.Context(), count)
 	}
 	closeWithTest(tb, c)
-	if missing := count - len(c.Nodes); missing > 0 {
-		more, err := Start(tb.Context(), missing, opts...)
+	if lacking := count - len(c.Nodes); lacking > 0 {
+		more, err := Start(tb.Context(), lacking, opts...)
 		requireNodes(tb, err)
 		c.Nodes = append(c.Nodes, more.Nodes...)
 	}
@@ -70,8 +71,8 @@ func requireNodes(tb testing.TB, err error) {
 	tb.Helper()
 	switch {
 	case err == nil: // the test has its nodes
-	case errors.Is(err, ErrNoEngine) && os.Getenv("CI") != "true":
-		tb.Skip(err)
+	case errors.Is(err, ErrNoEngine):
+		missing.Skip(tb, err)
 	default:
 		tb.Fatal(err)
 	}

@@ -2,7 +2,6 @@ package integration
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -11,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/redis/go-redis/v9"
+	_ "github.com/quorumlock/quorumlock/internal/testing/quiet" // disables the go-redis log
 )
 
 // authority signs the certificates of nodes with TLS. This process trusts it as a system root,
@@ -21,8 +20,6 @@ var authority *Authority
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
-	// Otherwise go-redis would log every failed dial, and there are many here.
-	redis.SetLogger(discardLogger{})
 	if config := os.Getenv(workerVariable); config != "" {
 		runWorker(config)
 		return 0
@@ -63,7 +60,3 @@ func removeOnInterrupt(dir string) {
 	}
 	os.Exit(130)
 }
-
-type discardLogger struct{}
-
-func (discardLogger) Printf(context.Context, string, ...any) {}

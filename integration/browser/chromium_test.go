@@ -16,6 +16,7 @@ import (
 	"github.com/go-rod/rod/lib/proto"
 
 	"github.com/quorumlock/quorumlock/internal/testing/missing"
+	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 )
 
 // timeout bounds every wait. It is long because the machine may be overloaded.
@@ -48,12 +49,7 @@ func openTab(t *testing.T) tab {
 	return tab{browser.MustConnect().MustPage(), t}
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = realclient.Must
 
 func (b tab) withoutScripts() tab {
 	must(b.t, proto.EmulationSetScriptExecutionDisabled{Value: true}.Call(b))

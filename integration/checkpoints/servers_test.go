@@ -17,6 +17,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/integration/internal/postgres"
 	"github.com/quorumlock/quorumlock/internal/testing/missing"
+	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/schedule/sqlcheckpoint"
 )
 
@@ -112,9 +113,4 @@ func eventually(t testing.TB, try func() error) {
 	}
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = realclient.Must

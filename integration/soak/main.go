@@ -30,16 +30,14 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/quorumlock/quorumlock/integration/internal/sleep"
+	_ "github.com/quorumlock/quorumlock/internal/testing/quiet" // disables the go-redis log
 )
 
 // minDuration leaves time for one fault before the fault-free period at the end.
 const minDuration = 20 * time.Second
 
 func main() {
-	redis.SetLogger(discardLogger{}) // failed dials are expected here
 	if len(os.Args) > 1 && os.Args[1] == replicaMode {
 		os.Exit(replicaMain(os.Args[2:]))
 	}
@@ -66,10 +64,6 @@ func main() {
 		os.Exit(1)
 	}
 }
-
-type discardLogger struct{}
-
-func (discardLogger) Printf(context.Context, string, ...any) {}
 
 // soak runs the test, prints the results and draws the timeline. It also returns an error if a
 // guarantee was broken.
