@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
@@ -32,7 +33,7 @@ func isFinal(err error) bool {
 
 // pauseClaim waits for d. It returns false if t would have no time left, or if ctx ends.
 func (j *job) pauseClaim(ctx context.Context, t claim.Tick, d time.Duration) bool {
-	return t.TimeLeft(j.claimer.Now()) > d && claim.Sleep(ctx, d)
+	return t.TimeLeft(j.claimer.Now()) > d && clock.Sleep(ctx, d)
 }
 
 // claimNow claims a tick, unless the tick is left for a catch-up run.

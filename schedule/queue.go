@@ -39,7 +39,7 @@ func (q *queuedTick) claimInSlot(ctx context.Context) (*claim.Grant, error) {
 		switch {
 		case errors.Is(err, claim.ErrRunEnded):
 		case errors.Is(err, claim.ErrReserved):
-			if q.yields++; !claim.Sleep(ctx, claim.ReservationTTL) {
+			if q.yields++; !clock.Sleep(ctx, claim.ReservationTTL) {
 				return nil, claim.ErrTurnCanceled
 			}
 		case isFinal(err):
@@ -98,7 +98,7 @@ func (q *queuedTick) awaitSource(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, q.tick.TimeLeft(j.claimer.Now()))
 	defer cancel()
 	// The first read is immediate, because the failure may have been that of another row.
-	for pause := time.Until(q.readAt.Add(minPause)); claim.Sleep(ctx, clock.TimerDelay(pause)); {
+	for pause := time.Until(q.readAt.Add(minPause)); clock.Sleep(ctx, clock.TimerDelay(pause)); {
 		q.readAt = time.Now()
 		if _, err := j.row.source.Await(ctx, j.name, false); err == nil {
 			return true

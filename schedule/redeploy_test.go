@@ -13,8 +13,8 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
@@ -48,7 +48,7 @@ func (f *deployment) serve(from, to int, when gocron.JobDefinition, opts ...JobO
 		f.runsMu.Lock()
 		f.runs = append(f.runs, fmt.Sprintf("%v#%d", tick.At.Sub(f.midnight).Minutes(), tick.Attempt))
 		f.runsMu.Unlock()
-		claim.Sleep(ctx, 2*time.Minute)
+		clock.Sleep(ctx, 2*time.Minute)
 		return ctx.Err()
 	}, opts...)
 	if err != nil {

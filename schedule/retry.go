@@ -84,7 +84,7 @@ func (r retrier) backOff(
 		case <-ctx.Done():
 		case <-r.shutdown.Done():
 		case <-j.deleted:
-			claim.Sleep(ctx, cancelWindow)
+			clock.Sleep(ctx, cancelWindow)
 		}
 		return false
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -238,7 +239,7 @@ func (f *fleet) startWinner(interval time.Duration) {
 	var ended sync.WaitGroup
 	ended.Go(func() {
 		for at := spec.GridFloor(time.Now(), interval).Add(interval); ; at = at.Add(interval) {
-			if !claim.Sleep(ctx, time.Until(at)) {
+			if !clock.Sleep(ctx, time.Until(at)) {
 				return
 			}
 			g, err := c.Claim(ctx, claim.NewTick(at, at.Add(interval), 0))

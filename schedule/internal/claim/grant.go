@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
@@ -98,9 +99,9 @@ func (g *Grant) ConfirmResult(
 		return confirmed || err != nil
 	}
 	for !settled(context.WithoutCancel(ctx)) {
-		if !Sleep(ctx, confirmInterval) {
+		if !clock.Sleep(ctx, confirmInterval) {
 			go func() {
-				for Sleep(background, confirmInterval) && !settled(background) {
+				for clock.Sleep(background, confirmInterval) && !settled(background) {
 				}
 			}()
 			return
@@ -119,16 +120,4 @@ func (g *Grant) resultWrite(
 	}
 	return quorum.JobResult{Job: g.recorder.job, Schedule: g.recorder.stored, Tick: g.At.UnixMilli(),
 		Result: run}
-}
-
-// Sleep waits for d. It returns false if ctx ends first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -28,5 +28,5 @@
 // get a job's pause and cancel records with their own reads of the nodes, and use the copy only if
 // it is newer. That is the case when the nodes have lost their data and are not yet repaired.
 //
-// The operator's side is in package schedule. docs/protocol.md describes the stored records.
+// The operator's side is package operate. docs/protocol.md describes the stored records.
 package control

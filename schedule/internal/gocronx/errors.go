@@ -6,13 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/redlock"
 )
-
-// Invalid returns an error for an invalid argument. The error matches redlock.ErrInvalid.
-func Invalid(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", redlock.ErrInvalid, fmt.Sprintf(format, args...))
-}
 
 // A printableError wraps an error from gocron. Its text is a single line of bounded length, without
 // terminal control characters.

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/validate"
 )
 
 // A gocron option is a function that sets fields of an unexported type. To learn what an option
@@ -67,12 +69,12 @@ func CheckOptions(opts []gocron.SchedulerOption) error {
 	for i, opt := range opts {
 		applied, err := apply(reflect.ValueOf(opt))
 		if err != nil {
-			errs = append(errs, Invalid("WithGocron: option %d %v", i+1, err))
+			errs = append(errs, validate.Errorf("WithGocron: option %d %v", i+1, err))
 			continue
 		}
 		errs = append(errs, checkFields("WithGocron", i, applied, schedulerFields))
 		if limit := field(applied, "exec.limitMode"); limit.IsValid() && !limit.IsNil() && isWaitMode(limit) {
-			errs = append(errs, Invalid("WithGocron: WithLimitConcurrentJobs in wait mode:"+
+			errs = append(errs, validate.Errorf("WithGocron: WithLimitConcurrentJobs in wait mode:"+
 				" queued runs lose their scheduled time"))
 		}
 		errs = append(errs, checkGlobalOptions(globalOptions(applied)))
@@ -140,7 +142,7 @@ func checkGlobalOptions(opts []reflect.Value) error {
 	for i, opt := range opts {
 		applied, err := apply(opt)
 		if err != nil {
-			errs = append(errs, Invalid("%s: option %d %v", name, i+1, err))
+			errs = append(errs, validate.Errorf("%s: option %d %v", name, i+1, err))
 			continue
 		}
 		errs = append(errs, checkFields(name, i, applied, jobFields))
@@ -154,10 +156,10 @@ func checkFields(name string, i int, applied reflect.Value, fields map[string]st
 	for _, path := range setFields(applied) {
 		switch reason, known := fields[path]; {
 		case !known:
-			errs = append(errs, Invalid("%s: option %d sets %s, and this version of quorumlock"+
+			errs = append(errs, validate.Errorf("%s: option %d sets %s, and this version of quorumlock"+
 				" does not know how that affects ticks: remove the option", name, i+1, path))
 		case reason != allowed:
-			errs = append(errs, Invalid("%s: %s", name, reason))
+			errs = append(errs, validate.Errorf("%s: %s", name, reason))
 		}
 	}
 	return errors.Join(errs...)

@@ -10,6 +10,7 @@ import (
 	"github.com/jonboulle/clockwork"
 
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/validate"
 )
 
 // probeMu is held while gocron reads a definition. gocron sorts the caller's slice of times or
@@ -21,7 +22,7 @@ func Probe(
 	when gocron.JobDefinition, location *time.Location, now time.Time,
 ) (schedule gocron.JobSchedule, err error) {
 	if when == nil {
-		return nil, Invalid("the job definition is nil")
+		return nil, validate.Errorf("the job definition is nil")
 	}
 	err = WithScratchScheduler(location, now, func(s gocron.Scheduler) error {
 		j, err := s.NewJob(when, gocron.NewTask(func() {}))
@@ -43,7 +44,7 @@ func WithScratchScheduler(
 	defer probeMu.Unlock()
 	defer func() {
 		if recover() != nil {
-			err = Invalid("the job definition is incomplete: gocron cannot read it")
+			err = validate.Errorf("the job definition is incomplete: gocron cannot read it")
 		}
 	}()
 	s, err := gocron.NewScheduler(gocron.WithLocation(location),

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/internal/clock"
 )
 
 const (
@@ -53,7 +53,7 @@ func (b *batcher[Q, A]) ask(ctx context.Context, asked Q) (none A, _ error) {
 // serve answers questions until none waits.
 func (b *batcher[Q, A]) serve() {
 	for serving := true; serving; {
-		claim.Sleep(b.ctx, gatherTime)
+		clock.Sleep(b.ctx, gatherTime)
 		b.mu.Lock()
 		all := b.waiting
 		b.waiting = nil

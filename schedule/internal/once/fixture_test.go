@@ -17,11 +17,11 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
-	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
 var errBroken = errors.New("broken")
@@ -143,7 +143,7 @@ func every(minutes time.Duration) gocron.JobDefinition {
 }
 
 func takes(d time.Duration, err error) runFunc {
-	return func(ctx context.Context, _ schedule.Tick) error { claim.Sleep(ctx, d); return err }
+	return func(ctx context.Context, _ schedule.Tick) error { clock.Sleep(ctx, d); return err }
 }
 
 func (s *service) callsOf(job string) []schedule.Tick {
@@ -248,7 +248,7 @@ func (s *service) query(ctx context.Context, count *atomic.Int64, f func() error
 			return ctx.Err()
 		}
 	}
-	claim.Sleep(ctx, time.Millisecond)
+	clock.Sleep(ctx, time.Millisecond)
 	return f()
 }
 
@@ -276,7 +276,7 @@ func (s *service) Load(
 		s.Errorf("got a Load of %d jobs, want at most 500", len(initial))
 	}
 	err = s.query(ctx, &s.loads, func() error {
-		claim.Sleep(ctx, s.slowBy)
+		clock.Sleep(ctx, s.slowBy)
 		found, err = s.store.Load().Load(ctx, initial)
 		return err
 	})

@@ -9,7 +9,6 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
 const (
@@ -68,7 +67,7 @@ func (r *reporter) look(j *Job, at time.Time) {
 
 // run reports until no job is left to look at, or until ctx ends.
 func (r *reporter) run(ctx context.Context) {
-	for claim.Sleep(ctx, reportDelay) {
+	for clock.Sleep(ctx, reportDelay) {
 		jobs, wait, more := r.take(r.driver.config.Clock.Now())
 		switch {
 		case !more:
@@ -121,7 +120,7 @@ func (r *reporter) send(ctx context.Context, jobs []*Job) {
 		}
 	}
 	if len(sent) > 0 {
-		claim.Sleep(ctx, reportPause)
+		clock.Sleep(ctx, reportPause)
 	}
 }
 

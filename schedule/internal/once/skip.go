@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/redlock"
-	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
 // Skip waits up to skipPatience for a run in progress, with skipPause between two tries.
@@ -41,7 +41,7 @@ func (j *Job) Skip(ctx context.Context, through time.Time) error {
 			j.skipped(p.oldest(from), p.ended(from), p.ended(to))
 			return nil
 		}
-		if time.Since(began) >= skipPatience || !claim.Sleep(ctx, skipPause) {
+		if time.Since(began) >= skipPatience || !clock.Sleep(ctx, skipPause) {
 			return fmt.Errorf("%w (if a run is in progress, cancel it; calling Skip again is safe)", err)
 		}
 	}

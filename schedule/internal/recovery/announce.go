@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
-	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
 // The nodes store the schedule of each job, and since when they have had it. A replica that starts
@@ -43,7 +43,7 @@ type Announcer struct {
 
 // Run calls AnnounceIfDue until ctx ends.
 func (a *Announcer) Run(ctx context.Context, jobs func() []*Job) {
-	for a.AnnounceIfDue(ctx, jobs); claim.Sleep(ctx, time.Until(a.refreshAt)); {
+	for a.AnnounceIfDue(ctx, jobs); clock.Sleep(ctx, time.Until(a.refreshAt)); {
 		a.AnnounceIfDue(ctx, jobs)
 	}
 }
@@ -78,7 +78,7 @@ func announceAll(ctx context.Context, jobs []*Job, refresh bool) {
 			case <-ctx.Done():
 			}
 		}
-		if !claim.Sleep(ctx, announcePause) {
+		if !clock.Sleep(ctx, announcePause) {
 			return
 		}
 	}

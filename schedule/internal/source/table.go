@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/validate"
 )
 
 // A Host turns rows into jobs. Put, Keep, Stop and Deleted are called one at a time.
@@ -58,7 +58,7 @@ const (
 	duplicate = -2
 )
 
-var errDuplicate = gocronx.Invalid("the source has several rows with this name")
+var errDuplicate = validate.Errorf("the source has several rows with this name")
 
 // apply applies the rows that a call has returned for names, or for all rows if names is nil. It
 // stops early if ctx ends.

@@ -16,9 +16,9 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/schedule"
-	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
 // TestTable checks the guarantees for jobs from a table that is edited during faults and deploys.
@@ -297,7 +297,7 @@ func (p *process) options() []schedule.Option {
 // readTable is the Source of a process. It reads the rows first, so a slow answer may be stale.
 func (p *process) readTable(ctx context.Context, names ...string) (jobs []schedule.Job, _ error) {
 	tb, delay := p.table, 1+rand.N(p.maxDelay)
-	claim.Sleep(ctx, p.freezeDelay())
+	clock.Sleep(ctx, p.freezeDelay())
 	var rows []*row
 	tb.mu.Lock()
 	for name, all := range tb.rows {
@@ -318,7 +318,7 @@ func (p *process) readTable(ctx context.Context, names ...string) (jobs []schedu
 	case what == "is slow" && rand.N(2) == 0:
 		delay = rand.N(12 * time.Second)
 	}
-	if !claim.Sleep(ctx, delay) || !claim.Sleep(ctx, p.freezeDelay()) || ctx.Err() != nil {
+	if !clock.Sleep(ctx, delay) || !clock.Sleep(ctx, p.freezeDelay()) || ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
 	p.trace.Printf(p.name, "gets the rows %v after %v", names, delay)

@@ -9,6 +9,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // This file has the variants of Trigger and Rerun that the status page and the command use.
@@ -52,4 +53,29 @@ func (a *Action) follow(
 	req.Expires = max(req.Expires, req.At+maxTTL.Milliseconds())
 	answer, err := a.awaitAnswer(ctx, req, time.Now().Add(maxTTL))
 	return requestResult(Run{At: time.UnixMilli(req.At).UTC()}, answer, err)
+}
+
+// RerunUnchanged is like schedule.Rerun, but refuses a paused job, and a tick that no longer has the
+// given fencing token. After an error, mayStart means that the outcome is unknown.
+func RerunUnchanged(
+	ctx context.Context, c *redlock.Client, job string, at time.Time, token uint64,
+) (mayStart bool, err error) {
+	var tick Run
+	err = Do(ctx, c, "rerun", job, func(a *Action) error {
+		req, err := a.RerunRequest(ctx, at)
+		switch {
+		case err != nil:
+			return err
+		case req.Replaces != token:
+			return claim.ErrTickTaken
+		case a.History.Pause.Pause().InForce():
+			return ErrJobPaused
+		case !spec.NewStored(a.History.Schedule, a.History.Former).Keeps(at):
+			return ErrNotStarted // the job was edited after the caller's check
+		}
+		req.Reason = BulkReason(a.History.Schedule)
+		tick, err = a.Request(ctx, req)
+		return err
+	})
+	return !tick.At.IsZero(), err
 }
