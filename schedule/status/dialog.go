@@ -11,6 +11,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/internal/timeline"
+	"github.com/quorumlock/quorumlock/schedule/status/internal/command"
 )
 
 // A button is a link to the confirmation page of an action.
@@ -23,13 +25,13 @@ func (v view) buttons(j *job, may func(action string) bool) (all []button) {
 			all = append(all, button{label, v.actionURL(j.Name, "do", action, time.Time{})})
 		}
 	}
-	add(j.isPaused(), actionResume, "Resume")
-	add(j.Running || len(j.cancelable()) > 0, actionCancel, "Cancel run")
-	add(len(j.Waiting) > 0 && !j.removed, actionDrop, "Drop waiting ticks")
+	add(j.IsPaused(), command.Resume, "Resume")
+	add(j.Running || len(j.cancelable()) > 0, command.Cancel, "Cancel run")
+	add(len(j.Waiting) > 0 && !j.removed, command.Drop, "Drop waiting ticks")
 	all = append(all, v.owedButtons(j, may)...)
-	add(!j.removed && !j.isInArrears(v.now), actionRun, "Run now")
-	add(!j.isPaused() && !j.removed, actionPause, "Pause")
-	add(!j.isPaused() && !j.local, actionForget, "Forget") // this replica would list its job again
+	add(!j.removed && !j.isInArrears(v.now), command.Run, "Run now")
+	add(!j.IsPaused() && !j.removed, command.Pause, "Pause")
+	add(!j.IsPaused() && !j.local, command.Forget, "Forget") // a local job is listed again
 	return all
 }
 
@@ -59,59 +61,59 @@ func (v view) dialog(job, heading string) dialog {
 }
 
 // confirmation builds the page that asks whether to do a command.
-func (v view) confirmation(j *job, c command) dialog {
-	if c.action == actionSkip {
-		return v.skipConfirmation(j, c.at)
+func (v view) confirmation(j *job, c command.Command) dialog {
+	if c.Action == command.Skip {
+		return v.skipConfirmation(j, c.At)
 	}
-	if c.action == actionRun && j.isInArrears(v.now) {
+	if c.Action == command.Run && j.isInArrears(v.now) {
 		d := v.failure(c, ledger.ErrOwesEarlier)
 		d.Facts = append(d.Facts, v.owedFacts(j)...)
 		return d
 	}
 	d := v.usualConfirmation(j, c)
-	if effects := exactlyOnceEffects[c.action]; j.ExactlyOnce && effects != nil && d.Form != nil {
+	if effects := exactlyOnceEffects[c.Action]; j.ExactlyOnce && effects != nil && d.Form != nil {
 		d.Facts, d.Effects = append(d.Facts, v.owedFacts(j)...), effects
 	}
 	return d
 }
 
 // usualConfirmation is confirmation for a job without WithExactlyOnce.
-func (v view) usualConfirmation(j *job, c command) dialog {
+func (v view) usualConfirmation(j *job, c command.Command) dialog {
 	name := safetext.Text(j.Name)
 	var d dialog
 	ask := func(question, label string, effects ...string) {
 		d = v.dialog(j.Name, question)
-		d.Effects, d.Form = effects, &form{URL: v.jobURL(j.Name), Action: c.action, Label: label}
+		d.Effects, d.Form = effects, &form{URL: v.jobURL(j.Name), Action: c.Action, Label: label}
 	}
-	switch c.action {
-	case actionRun:
+	switch c.Action {
+	case command.Run:
 		ask("Run "+name+" once, now?", "Run it",
 			"One replica starts a manual run, even if the job is paused. The run appears in the history.",
 			"A manual run does not replace a tick. To repeat a tick with its scheduled time, rerun it.")
-		d.Form.Key = c.key
-	case actionPause:
+		d.Form.Key = c.Key
+	case command.Pause:
 		ask("Pause "+name+"?", "Pause it",
 			"No replica starts a tick until you resume the job. A run in progress continues.",
 			"Paused ticks are not caught up, and the job's alerts are silent during the pause.")
 		d.Form.AsksReason = true
-	case actionResume:
+	case command.Resume:
 		ask("Resume "+name+"?", "Resume it",
 			"The job runs again from its next tick. Paused ticks are not caught up, but you can rerun them.")
-		if j.isPaused() {
+		if j.IsPaused() {
 			d.Facts = []*message{{State: "paused", What: "It " + v.pausedSince(j), Why: j.pauseReason()}}
 		}
 		if d.Facts = append(d.Facts, v.backlogFacts(j)...); len(j.Waiting) > 0 {
 			d.Effects = append(d.Effects, "The waiting ticks start at once, unless you drop them first.")
 		}
-	case actionDrop:
+	case command.Drop:
 		ask("Drop the waiting ticks of "+name+"?", "Drop them",
 			"No replica catches them up. They are reported as missed, and you can still rerun them.",
 			"A run in progress continues, and later ticks are not affected.")
 		if d.Facts = v.backlogFacts(j); d.Facts == nil {
 			d.Heading, d.Effects, d.Form = "No tick of "+name+" is waiting for catch-up", nil, nil
 		}
-	case actionRerun:
-		t, found := j.tickAt(c.at)
+	case command.Rerun:
+		t, found := j.TickAt(c.At)
 		if !found {
 			return v.failure(c, schedule.ErrUnknownTick)
 		}
@@ -122,14 +124,14 @@ func (v view) usualConfirmation(j *job, c command) dialog {
 		if !j.mayRerun(t) {
 			d.Heading, d.Effects, d.Form = "This tick of "+name+" cannot be rerun", nil, nil
 		}
-	case actionCancel:
+	case command.Cancel:
 		ask("Cancel the run of "+name+"?", "Cancel the run",
 			"This cancels the context of each run in progress. A run ends when its function returns.",
 			"A canceled run is not retried. Later ticks run as usual, unless you pause the job.")
 		for _, t := range j.cancelable() {
 			d.Facts = append(d.Facts, v.describeRun(j, "The run due "+v.at(t.At), t))
 		}
-	case actionForget:
+	case command.Forget:
 		ask("Forget "+name+"?", "Forget it",
 			"This removes the job from the list. Its history expires by itself.",
 			"A replica that still has the job keeps running it, and lists it again.")
@@ -138,8 +140,8 @@ func (v view) usualConfirmation(j *job, c command) dialog {
 }
 
 // failure builds the page that reports the error of a command.
-func (v view) failure(c command, err error) dialog {
-	d := v.dialog(c.job, "Nothing was changed")
+func (v view) failure(c command.Command, err error) dialog {
+	d := v.dialog(c.Job, "Nothing was changed")
 	fact := &message{State: "failed", What: "The request was refused", Why: excerpt(err.Error())}
 	d.Facts = []*message{fact}
 	switch {
@@ -163,9 +165,9 @@ func (v view) failure(c command, err error) dialog {
 		fact.What = "The job is paused. Resume it first"
 	case errors.Is(err, schedule.ErrNotStarted):
 		fact.What = "No replica started the run, and none will. Check that a replica has the job"
-	case errors.Is(err, redlock.ErrInvalid) && c.action == actionPause:
-		d.Form = &form{URL: v.jobURL(c.job), Action: c.action, Label: "Pause it", AsksReason: true,
-			Reason: safetext.Text(truncate(c.reason))}
+	case errors.Is(err, redlock.ErrInvalid) && c.Action == command.Pause:
+		d.Form = &form{URL: v.jobURL(c.Job), Action: c.Action, Label: "Pause it", AsksReason: true,
+			Reason: safetext.Text(truncate(c.Reason))}
 	case errors.Is(err, redlock.ErrNoQuorum), errors.Is(err, redlock.ErrClosed),
 		errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled),
 		errors.Is(err, errSkipUnconfirmed):
@@ -186,25 +188,27 @@ func (v view) forgotten() dialog {
 // returns nil. It uses the job's current state, because the visitor may reload the page much later.
 func (v view) result(j *job, query url.Values) *message {
 	at, _ := time.Parse(time.RFC3339, query.Get("at")) // zero if it is missing
-	t, found := j.tickAt(at)
+	t, found := j.TickAt(at)
 	switch did := query.Get("did"); {
-	case did == actionPause && j.isPaused():
+	case did == command.Pause && j.IsPaused():
 		return &message{State: "paused", What: "The pause is recorded"}
-	case did == actionResume && !j.isPaused():
+	case did == command.Resume && !j.IsPaused():
 		return &message{State: "ran", What: "The job is resumed"}
-	case did == actionDrop && len(j.Waiting) == 0:
+	case did == command.Drop && len(j.Waiting) == 0:
 		return &message{State: "ran", What: "No tick is waiting for catch-up any more"}
-	case did == actionSkip && j.ExactlyOnce && (!j.owes() || j.Owed.After(at)):
+	case did == command.Skip && j.ExactlyOnce && (!j.owes() || j.Owed.After(at)):
 		return &message{State: "ran", What: "No tick up to " + v.formatTime(at) + " is owed any more"}
-	case did == actionRun && found:
+	case did == command.Run && found:
 		return v.describeRun(j, "The manual run requested "+v.at(t.At), t)
-	case did == actionRerun && t.Rerun:
+	case did == command.Rerun && t.Rerun:
 		return v.describeRun(j, "The rerun of the tick due "+v.at(t.At), t)
-	case did == actionRun, did == actionRerun:
+	case did == command.Run, did == command.Rerun:
 		return &message{State: "open", What: "The run was requested. See the history for its result"}
-	case did == actionCancel:
+	case did == command.Cancel:
 		runs := j.cancelable()
-		i := slices.IndexFunc(runs, func(t ledger.TickStatus) bool { return !startOf(t).After(at) })
+		i := slices.IndexFunc(runs, func(t ledger.TickStatus) bool {
+			return !timeline.StartOf(t).After(at)
+		})
 		if i < 0 {
 			return &message{State: "ran", What: "The cancellation is recorded, and the run has ended"}
 		}
@@ -224,7 +228,7 @@ func (v view) describeRun(j *job, subject string, t ledger.TickStatus) *message 
 	case t.Status == ledger.StatusFailed:
 		m.What = subject + " failed" + on + ", after " + formatDuration(t.Took)
 	case isRunning(t):
-		m.What, m.For = subject+" has been running"+on+" for ", v.timer(startOf(t))
+		m.What, m.For = subject+" has been running"+on+" for ", v.timer(timeline.StartOf(t))
 	case isGivenUp(t):
 		m.What = subject + " was given up " + v.at(t.GivenUp.Truncate(time.Second))
 	case t.IsUntried():

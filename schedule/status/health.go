@@ -1,12 +1,10 @@
 package status
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -26,7 +24,7 @@ import (
 // The handler never waits for a node. It uses the last known state of the nodes, and checks them in
 // the background for the next probe.
 func Health(s *schedule.Scheduler) http.Handler {
-	c, err := cacheOf(s)
+	replica, err := replicaOf(s)
 	if err != nil {
 		return errorHandler("Health", err)
 	}
@@ -34,53 +32,44 @@ func Health(s *schedule.Scheduler) http.Handler {
 		if !allowMethods(w, r, http.MethodGet, http.MethodHead, http.MethodOptions) {
 			return
 		}
-		code, line := c.health(r.URL.Query()["need"])
+		code, line := replica.health(r.URL.Query()["need"])
 		response{code: code, contentType: "text/plain; charset=utf-8",
 			body: []byte(line + "\n")}.send(w, r)
 	})
 }
 
-func (c *cache) health(needs []string) (code int, line string) {
+func (r *replica) health(needs []string) (code int, line string) {
 	if slices.ContainsFunc(needs, func(need string) bool { return need != "quorum" }) {
 		return http.StatusBadRequest, "status: need: use need=quorum, or omit the parameter"
 	}
-	if why := c.inactiveReason(); why != "" {
+	if why := r.inactiveReason(); why != "" {
 		return http.StatusServiceUnavailable, why
 	}
-	all := make(nodes, c.Engine.Nodes())
+	all := make(nodes, r.Engine.Nodes())
 	for i := range all {
-		all[i].NodeReport = c.Engine.CachedReport(i)
+		all[i].NodeReport = r.Engine.CachedReport(i)
 	}
-	c.probeRefresh.start(c.probe)
-	code, line = c.quorumHealth(all, len(needs) > 0)
-	if c.Source().Error != "" {
+	r.Cache.Probe()
+	code, line = r.quorumHealth(all, len(needs) > 0)
+	if r.Source().Error != "" {
 		line += "; warning: the source of jobs fails" // its error may contain secrets
 	}
-	if clients := clientsOf(c.Lists.Unsafe()); len(clients) > 0 {
+	if clients := clientsOf(r.Lists.Unsafe()); len(clients) > 0 {
 		line += "; warning: unsafe list of nodes on " + strings.Join(clients, ", ")
 	}
 	return code, line
 }
 
-func (c *cache) quorumHealth(all nodes, needQuorum bool) (code int, line string) {
+func (r *replica) quorumHealth(all nodes, needQuorum bool) (code int, line string) {
 	if all.HasQuorum() {
 		return http.StatusOK, "ok: " + all.String()
 	}
 	line = fmt.Sprintf("no quorum: %v, ticks need %d", all, all.Quorum())
-	if c.isStarting(all) {
+	if r.isStarting(all) {
 		line = "starting: " + all.countdown()
 	}
 	if needQuorum {
 		return http.StatusServiceUnavailable, line
 	}
 	return http.StatusOK, line
-}
-
-// probe checks each node, so that the client notices a node that has stopped answering.
-func (c *cache) probe() {
-	var all sync.WaitGroup
-	for i := range c.Engine.Nodes() {
-		all.Go(func() { c.Engine.Check(context.Background(), i) })
-	}
-	all.Wait()
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/schedule/internal/statuscache"
+	"github.com/quorumlock/quorumlock/schedule/internal/timeline"
 )
 
 // maxProblems is how many problems are described at the top of the page. After an outage every job
@@ -83,13 +85,13 @@ func (v view) index() index {
 			x.Slots = maxSlots
 		}
 		x.Pauses.add(v.pause(j))
-		if !j.Next.IsZero() && !j.isPaused() && (soonest == nil || j.Next.Before(soonest.Next)) {
+		if !j.Next.IsZero() && !j.IsPaused() && (soonest == nil || j.Next.Before(soonest.Next)) {
 			soonest = j
 		}
 		if j.local {
 			local++
 		}
-		if j.local && j.isPaused() {
+		if j.local && j.IsPaused() {
 			paused++
 		}
 	}
@@ -110,8 +112,8 @@ func (v view) addRows(x *index, unhealthy map[*job]bool) {
 	words := strings.Fields(strings.ToLower(v.query))
 	jobs := slices.DeleteFunc(slices.Clone(v.jobs),
 		func(j *job) bool { return !matches(words, j.Name, j.Tags) })
-	unread := slices.DeleteFunc(slices.Clone(v.unread.jobs),
-		func(j listedJob) bool { return !matches(words, j.name, nil) })
+	unread := slices.DeleteFunc(slices.Clone(v.unread.Jobs),
+		func(j statuscache.ListedJob) bool { return !matches(words, j.Name, nil) })
 	if len(jobs) > pageSize { // on a single page, each job keeps its place
 		jobs = attentionFirst(jobs, unhealthy)
 	}
@@ -137,7 +139,7 @@ func attentionFirst(jobs []*job, unhealthy map[*job]bool) []*job {
 		switch {
 		case unhealthy[j]:
 			first = append(first, j)
-		case j.isPaused():
+		case j.IsPaused():
 			paused = append(paused, j)
 		default:
 			others = append(others, j)
@@ -156,8 +158,8 @@ func (v view) rowWithStrip(j *job, slots int) *row {
 	return r
 }
 
-func (v view) unreadRow(j listedJob) *row {
-	r := v.row(v.unread.job(j))
+func (v view) unreadRow(j statuscache.ListedJob) *row {
+	r := v.row(unreadJob(v.unread, j))
 	r.Latest, r.Details, r.Summary = "Not read", "open the job for its history", "not read"
 	return r
 }
@@ -165,9 +167,9 @@ func (v view) unreadRow(j listedJob) *row {
 // describeOthers describes the recently announced jobs that this replica does not have. read is how
 // many of their histories were read.
 func (v view) describeOthers(read int) string {
-	unread := slices.IndexFunc(v.unread.jobs, v.unread.isRemoved)
+	unread := slices.IndexFunc(v.unread.Jobs, v.unread.IsRemoved)
 	if unread < 0 {
-		unread = len(v.unread.jobs)
+		unread = len(v.unread.Jobs)
 	}
 	if read+unread == 0 {
 		return ""
@@ -240,17 +242,18 @@ func (v view) row(j *job) *row {
 	queued, waits := j.queued()
 	switch t, running := j.newest(isRunning); {
 	case retrying:
-		r.State, r.Latest, r.For = stateOf(retry), "Retrying for ", v.timer(startOf(retry))
+		r.State, r.Latest, r.For = stateOf(retry), "Retrying for ", v.timer(timeline.StartOf(retry))
 		r.Details, r.Origin = v.retryState(retry), origin(retry)
 	case running:
-		r.State, r.Latest, r.For = statusNames[t.Status], "Running for ", v.timer(startOf(t))
+		r.State, r.Latest = statusNames[t.Status], "Running for "
+		r.For = v.timer(timeline.StartOf(t))
 		r.Details = placeAndDuration(t) + ", due " + v.formatTime(t.At)
 		if r.Origin = origin(t); waits {
 			r.Details += "; the tick of " + v.formatTime(queued.At) + " is queued"
 		} else if j.isInArrears(v.now) {
 			r.Details += "; owes " + j.owedCount()
 		}
-	case j.isInArrears(v.now), j.owes() && j.isPaused():
+	case j.isInArrears(v.now), j.owes() && j.IsPaused():
 		r.State, r.Latest, r.Details = "owed", "Owes "+j.owedCount(), "since "+v.formatTime(j.Owed)
 	case !j.sourceTick.IsZero():
 		r.State, r.Latest = "waiting", "Not started"
@@ -259,10 +262,10 @@ func (v view) row(j *job) *row {
 		r.State, r.Latest, r.For = stateOf(queued), "Queued for ", v.timer(queued.At)
 		r.Details = "waits for " + j.awaited(queued) + ", due " + v.formatTime(queued.At)
 	case j.Running:
-		r.State, r.Latest, r.Details = "running", "Running", "on "+safetext.Text(v.cache.Identity)
+		r.State, r.Latest, r.Details = "running", "Running", "on "+safetext.Text(v.replica.Identity)
 	case len(j.Ticks) > 0:
-		if t = j.Ticks[0]; len(j.recent) > 0 {
-			t = j.recent[0]
+		if t = j.Ticks[0]; len(j.Recent) > 0 {
+			t = j.Recent[0]
 		}
 		r.State, r.Origin = stateOf(t), origin(t)
 		r.Latest, r.Details = v.describeLatest(j, t)
@@ -285,10 +288,10 @@ func (v view) describeLatest(j *job, t ledger.TickStatus) (latest, details strin
 		label += ", started"
 	}
 	if startedLate(t) {
-		at = startOf(t).Truncate(time.Second)
+		at = timeline.StartOf(t).Truncate(time.Second)
 		details += ", due " + v.formatTime(t.At)
 	}
-	if j.isErased(t) {
+	if j.IsErased(t) {
 		details += ", record lost"
 	}
 	return label + " " + v.at(at), strings.TrimPrefix(details, ", ")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/internal/timeline"
 )
 
 // Metrics returns a handler that reports this replica's jobs and the nodes as gauges, in the
@@ -19,14 +20,14 @@ import (
 // A scrape waits at most five seconds for the nodes. While no majority answers, a scrape succeeds
 // within one second and the job metrics keep their last values. Unknown values are omitted.
 func Metrics(s *schedule.Scheduler) http.Handler {
-	c, err := cacheOf(s)
+	replica, err := replicaOf(s)
 	if err != nil {
 		return errorHandler("Metrics", err)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if allowMethods(w, r, http.MethodGet, http.MethodHead) {
 			response{code: http.StatusOK, contentType: "text/plain; version=0.0.4; charset=utf-8",
-				body: exposition(c.localSnapshot(r.Context()))}.send(w, r)
+				body: exposition(replica.localSnapshot(r.Context()))}.send(w, r)
 		}
 	})
 }
@@ -39,21 +40,21 @@ type gauge[T any] struct {
 
 var jobGauges = []gauge[*job]{
 	{"quorumlock_job_failures", "Consecutive ticks that failed, were missed or were lost.",
-		func(j *job) (float64, bool) { return float64(len(j.failures())), j.read }},
+		func(j *job) (float64, bool) { return float64(len(j.Failures())), j.Read }},
 	{"quorumlock_job_skipped", "Consecutive ticks skipped because a run was in progress.",
-		func(j *job) (float64, bool) { return float64(j.skipped()), j.read }},
+		func(j *job) (float64, bool) { return float64(j.skipped()), j.Read }},
 	{"quorumlock_job_ticks_behind", "Ticks due since the oldest unfinished run, on any replica.",
 		func(j *job) (float64, bool) {
-			ticks, _ := j.behind()
-			return float64(ticks), j.read
+			ticks, _ := j.Behind()
+			return float64(ticks), j.Read
 		}},
 	{"quorumlock_job_last_success_time_seconds", "Unix time at which the last successful run ended.",
-		func(j *job) (float64, bool) { return unix(j.succeeded) }},
+		func(j *job) (float64, bool) { return unix(j.Succeeded) }},
 	{"quorumlock_job_last_failure_time_seconds", "Unix time of the latest consecutive failure.",
 		func(j *job) (float64, bool) { return unix(j.lastFailure()) }},
 	{"quorumlock_job_last_duration_seconds", "Duration of the last finished run.",
 		func(j *job) (float64, bool) {
-			t, ok := j.newest(hasEnded)
+			t, ok := j.newest(timeline.HasEnded)
 			return t.Took.Seconds(), ok
 		}},
 	{"quorumlock_job_next_time_seconds", "Unix time of the next tick.",
@@ -70,9 +71,9 @@ var jobGauges = []gauge[*job]{
 			return unix(t.At)
 		}},
 	{"quorumlock_job_paused", "1 while the job is paused, else 0.",
-		func(j *job) (float64, bool) { return bit(j.isPaused()), j.read }},
+		func(j *job) (float64, bool) { return bit(j.IsPaused()), j.Read }},
 	{"quorumlock_job_schedule_conflict", "1 while replicas have different schedules, else 0.",
-		func(j *job) (float64, bool) { return bit(j.Conflict.InForce()), j.read }},
+		func(j *job) (float64, bool) { return bit(j.Conflict.InForce()), j.Read }},
 }
 
 // limitGauge returns the gauge that depends on the time of the scrape.

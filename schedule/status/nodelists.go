@@ -42,7 +42,8 @@ func (v view) unsafeLists() *unsafeLists {
 	slices.Sort(own)
 	shown := min(len(all), maxLists)
 	return &unsafeLists{More: len(all) - shown, Lists: append(all[:shown],
-		shownList{safetext.Text(v.cache.Identity) + " (this replica)", markJoining(own, joining)})}
+		shownList{safetext.Text(v.replica.Identity) + " (this replica)",
+			markJoining(own, joining)})}
 }
 
 func markJoining(nodes, joining []string) (marked []string) {

@@ -10,6 +10,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/schedule/internal/timeline"
+	"github.com/quorumlock/quorumlock/schedule/status/internal/command"
 )
 
 // This file covers the ticks that a job with schedule.WithExactlyOnce owes.
@@ -17,11 +19,11 @@ import (
 // adoptOwed takes what a job owes from the nodes, where they know more than this replica's copy of
 // the checkpoint. Otherwise the copy counts, so that the alerts work while the nodes are down.
 func (j *job) adoptOwed() {
-	stored := j.history.Owed
+	stored := j.History.Owed
 	if !j.local {
-		j.ExactlyOnce = j.history.ExactlyOnce
+		j.ExactlyOnce = j.History.ExactlyOnce
 	}
-	switch t, _ := j.tickAt(j.Owed); {
+	switch t, _ := j.TickAt(j.Owed); {
 	case !j.ExactlyOnce, j.removed:
 	case !j.local, isGivenUp(t), t.Passed,
 		t.Status == ledger.StatusDone && !t.Owed && stored.Ticks > 0:
@@ -37,7 +39,7 @@ func (j *job) adoptOwed() {
 // owes reports whether a job has a due tick that has not committed. The history may show a commit
 // before this replica has noticed it.
 func (j *job) owes() bool {
-	t, _ := j.tickAt(j.Owed)
+	t, _ := j.TickAt(j.Owed)
 	return !j.Owed.IsZero() && (t.Status != ledger.StatusDone || t.Owed || j.OwedTicks > 1)
 }
 
@@ -46,26 +48,26 @@ func (j *job) isInArrears(now time.Time) bool {
 	if j.Owed.IsZero() || !j.owes() {
 		return false
 	}
-	t, _ := j.tickAt(j.Owed)
+	t, _ := j.TickAt(j.Owed)
 	return j.OwedCause != "" || now.Sub(j.OwedSince) >= ledger.MaxQuietDelay &&
 		(j.OwedTicks > 1 || !isRunning(t) && !isQueued(t))
 }
 
 // isUnattended reports whether a job owes ticks, and no replica seems to have it.
-func (j *job) isUnattended() bool { return !j.local && j.history.Owed.Unattended }
+func (j *job) isUnattended() bool { return !j.local && j.History.Owed.Unattended }
 
 // arrears describes the owed ticks that need attention, or returns nil.
 func (v view) arrears(j *job) *message {
-	if !j.isInArrears(v.now) || j.isPaused() {
+	if !j.isInArrears(v.now) || j.IsPaused() {
 		return nil
 	}
 	why := "The oldest is tried until it commits, and later ticks wait for it. "
 	if j.isUnattended() {
 		why = ledger.UnattendedText + " "
 	}
-	if t, _ := j.tickAt(j.Owed); t.Status == ledger.StatusFailed {
+	if t, _ := j.TickAt(j.Owed); t.Status == ledger.StatusFailed {
 		why += fmt.Sprintf("Attempt %d failed %s on %s. ", t.Attempt,
-			v.at(endOf(t).Truncate(time.Second)), runner(t))
+			v.at(timeline.EndOf(t).Truncate(time.Second)), runner(t))
 	}
 	return &message{Name: safetext.Text(j.Name), URL: v.jobURL(j.Name), State: "owed",
 		What: v.owedTicks(j) + ledger.Owed{Cause: j.OwedCause}.Because(), Why: why + v.owedError(j)}
@@ -82,7 +84,7 @@ func (v view) checkpointWarning(j *job) *message {
 
 // nextAttempt returns when the oldest owed tick is tried again, or zero if that is not known.
 func (j *job) nextAttempt() time.Time {
-	t, _ := j.tickAt(j.Owed)
+	t, _ := j.TickAt(j.Owed)
 	return t.NextRetry
 }
 
@@ -93,7 +95,7 @@ func (v view) owedTicks(j *job) string {
 
 func (j *job) owedCount() string {
 	return ledger.Owed{Ticks: j.OwedTicks,
-		AtLeast: j.OwedTicks >= script.MaxCounted || j.history.Owed.AtLeast}.Count()
+		AtLeast: j.OwedTicks >= script.MaxCounted || j.History.Owed.AtLeast}.Count()
 }
 
 func isGivenUp(t ledger.TickStatus) bool { return t.Status == ledger.StatusGivenUp }
@@ -104,7 +106,7 @@ func (v view) givenUpLabel(t ledger.TickStatus) string {
 
 // owedButtons returns the actions on owed ticks. Only a replica with the job can give them up.
 func (v view) owedButtons(j *job, may func(action string) bool) (all []button) {
-	if !j.isInArrears(v.now) && !(j.owes() && j.isPaused()) {
+	if !j.isInArrears(v.now) && !(j.owes() && j.IsPaused()) {
 		return nil
 	}
 	add := func(applies bool, action, label string, at time.Time) {
@@ -112,11 +114,11 @@ func (v view) owedButtons(j *job, may func(action string) bool) (all []button) {
 			all = append(all, button{label, v.actionURL(j.Name, "do", action, at)})
 		}
 	}
-	oldest, _ := j.tickAt(j.Owed)
-	add(j.mayRerun(oldest), actionRerun, "Rerun oldest tick", j.Owed)
-	add(j.local, actionSkip, "Give up oldest tick", j.Owed)
+	oldest, _ := j.TickAt(j.Owed)
+	add(j.mayRerun(oldest), command.Rerun, "Rerun oldest tick", j.Owed)
+	add(j.local, command.Skip, "Give up oldest tick", j.Owed)
 	// A spread delays ticks, and only those that are due now may be given up.
-	add(j.local && j.OwedTicks > 1, actionSkip, "Give up all owed ticks",
+	add(j.local && j.OwedTicks > 1, command.Skip, "Give up all owed ticks",
 		v.now.Add(j.Owed.Sub(j.OwedSince)).Truncate(time.Second))
 	return all
 }
@@ -155,7 +157,7 @@ func (v view) skipConfirmation(j *job, through time.Time) dialog {
 	d.Facts = v.owedFacts(j)
 	d.Effects = []string{"The work of such a tick is never done, and you cannot rerun the tick.",
 		"Later ticks then run in order, unless the job is paused."}
-	d.Form = &form{URL: v.jobURL(j.Name), Action: actionSkip, Label: "Give up",
+	d.Form = &form{URL: v.jobURL(j.Name), Action: command.Skip, Label: "Give up",
 		At: through.Format(time.RFC3339Nano)}
 	return d
 }
@@ -172,13 +174,16 @@ func (p *page) skipError(err error) error {
 
 // exactlyOnceEffects replaces the effects on a confirmation page for a job with WithExactlyOnce.
 var exactlyOnceEffects = map[string][]string{
-	actionRun: {"One replica runs an extra tick with the present time, even if the job is paused.",
+	command.Run: {
+		"One replica runs an extra tick with the present time, even if the job is paused.",
 		"The request is refused unless all earlier ticks are done."},
-	actionPause: {"No replica starts a tick until you resume the job. A run in progress continues.",
+	command.Pause: {
+		"No replica starts a tick until you resume the job. A run in progress continues.",
 		"The pause only delays ticks: all of them run when you resume. Alerts are silent until then."},
-	actionResume: {"All owed ticks run, oldest first, unless you give them up before you resume."},
-	actionRerun:  {"One replica tries the tick now, even if the job is paused."},
-	actionCancel: {"This cancels the context of the run, and rolls its transaction back.",
+	command.Resume: {
+		"All owed ticks run, oldest first, unless you give them up before you resume."},
+	command.Rerun: {"One replica tries the tick now, even if the job is paused."},
+	command.Cancel: {"This cancels the context of the run, and rolls its transaction back.",
 		"The tick is then tried again, unless you pause the job or give the tick up."},
 }
 
@@ -188,7 +193,7 @@ func (j *job) mayRerun(t ledger.TickStatus) bool {
 		return t.At.Equal(j.Owed)
 	}
 	recorded := t.Token != 0 || t.Waiting || t.Status == ledger.StatusLost
-	return isRerunnable(t) && recorded && !j.isErased(t) && (!j.ExactlyOnce || t.At.Equal(j.Owed))
+	return isRerunnable(t) && recorded && !j.IsErased(t) && (!j.ExactlyOnce || t.At.Equal(j.Owed))
 }
 
 var owedGauges = []gauge[*job]{

@@ -18,7 +18,7 @@ type owedGroup []*job
 func (v *snapshot) owedGroups() (all []owedGroup) {
 	index := make(map[[2]string]int)
 	for _, j := range v.jobs {
-		if !j.isInArrears(v.now) || j.isPaused() {
+		if !j.isInArrears(v.now) || j.IsPaused() {
 			continue
 		}
 		key := [2]string{j.OwedCause}

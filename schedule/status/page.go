@@ -12,6 +12,8 @@ import (
 	"sync"
 
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/internal/statuscache"
+	"github.com/quorumlock/quorumlock/schedule/status/internal/command"
 )
 
 //go:embed ui
@@ -31,7 +33,7 @@ const contentPolicy = "default-src 'none'; style-src 'self'; script-src 'self'; 
 	"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'self'"
 
 type page struct {
-	cache      *cache
+	replica    *replica
 	title      string
 	link       func(schedule.Tick, string) string
 	hideErrors bool
@@ -52,8 +54,8 @@ type page struct {
 // location. If no majority of the nodes answers within 150 ms, the page says so and shows the last
 // known state.
 func Page(s *schedule.Scheduler, opts ...PageOption) http.Handler {
-	c, err := cacheOf(s)
-	p := &page{cache: c}
+	replica, err := replicaOf(s)
+	p := &page{replica: replica}
 	for _, opt := range opts {
 		if opt == nil {
 			err = errors.Join(err, errors.New("a PageOption is nil: remove it"))
@@ -87,7 +89,7 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.serveAction(w, r, query.Get("job"))
 	case query.Has("file"):
 		serveFile(w, r, query.Get("file"))
-	case query.Get("did") == actionForget && !p.isReadOnly():
+	case query.Get("did") == command.Forget && !p.isReadOnly():
 		render(w, r, http.StatusOK, "dialog.html", p.view(r).forgotten())
 	case query.Has("ticks"):
 		p.serveIncident(w, r)
@@ -105,7 +107,7 @@ func isRoot(r *http.Request) bool {
 }
 
 func (p *page) view(r *http.Request) view {
-	return view{p, p.cache.fullSnapshot(r.Context()), parseListState(r.URL.Query())}
+	return view{p, p.replica.fullSnapshot(r.Context()), parseListState(r.URL.Query())}
 }
 
 func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
@@ -115,8 +117,8 @@ func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
 	}
 	// Before and after an action, the visitor must not see a cached history. With thousands of jobs,
 	// the cached one may also be old.
-	fresh := query.Has("do") || query.Has("did") || historyTTL(len(v.jobs)) > cacheTTL
-	j := p.cache.find(r.Context(), v.snapshot, name, fresh)
+	fresh := query.Has("do") || query.Has("did") || statuscache.KeepsLonger(len(v.jobs))
+	j := p.replica.find(r.Context(), v.snapshot, name, fresh)
 	switch {
 	case j == nil && v.invalidRow(name) != nil:
 		d := v.dialog(name, excerpt(name))
@@ -130,7 +132,7 @@ func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
 	case query.Has("do"):
 		p.serveConfirmation(w, r, v, j)
 	default:
-		config, _ := p.cache.Job(name)
+		config, _ := p.replica.Job(name)
 		d := v.detail(j, config, func(action string) bool {
 			_, err := p.authorize(r, action, name)
 			return err == nil

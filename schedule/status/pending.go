@@ -15,9 +15,9 @@ import (
 func isRetrying(t ledger.TickStatus) bool { return t.FailedCalls > 0 }
 
 // retrying returns a run in progress whose function has failed. A run without a run lock may have
-// crashed, so after its backoff it counts only as in oldestRun.
+// crashed, so after its backoff it counts only as in OldestRun.
 func (j *job) retrying(now time.Time) (ledger.TickStatus, bool) {
-	oldest, _ := j.oldestRun()
+	oldest, _ := j.OldestRun()
 	return j.newest(func(t ledger.TickStatus) bool {
 		return isRetrying(t) && (t.NextRetry.After(now) || t.At.Equal(oldest.At))
 	})
@@ -51,7 +51,7 @@ func (v view) backlog(j *job) *message {
 	}
 	m := &message{Name: safetext.Text(j.Name), URL: v.jobURL(j.Name), State: "waiting",
 		What: "has " + v.waitingTicks(j), Why: "They run late, oldest first, unless you drop them."}
-	if j.isPaused() {
+	if j.IsPaused() {
 		m.Why = "Catch-up continues when the job is resumed."
 	}
 	return m
@@ -78,7 +78,7 @@ func (v view) backlogFacts(j *job) []*message {
 // queueForSlot adds a tick that waits for a slot on this replica, unless the nodes know better. They
 // store nothing about that wait. The tick is shown like one that waits for the previous run.
 func (j *job) queueForSlot(at time.Time) {
-	if _, recorded := j.tickAt(at); !recorded {
+	if _, recorded := j.TickAt(at); !recorded {
 		j.slotTick = at
 		j.Ticks = append(slices.Clip(j.Ticks),
 			ledger.TickStatus{At: at, Status: ledger.StatusOpen, WaitsForRun: true})

@@ -6,11 +6,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/internal/inspect"
+	"github.com/quorumlock/quorumlock/schedule/internal/timeline"
 )
 
 // All jobs need attention and have a full row of bars. The replica has the longest host name.
@@ -24,12 +25,13 @@ func TestThePageOfTenThousandFailingJobsIsSmall(t *testing.T) {
 			Status: ledger.StatusFailed, Replica: strings.Repeat("h", 63) + ":12345", Attempt: 1,
 			Err: strings.Repeat("e", 200)})
 	}
-	var h history
-	h.update(stored, true)
-	v := view{page: &page{cache: &cache{}}, snapshot: &snapshot{now: now, nodes: nodes{{}}},
+	var h timeline.History
+	h.Update(stored, true)
+	v := view{page: &page{replica: &replica{Scheduler: &inspect.Scheduler{}}},
+		snapshot:  &snapshot{now: now, nodes: nodes{{}}},
 		listState: listState{query: "invoices", number: 100}}
 	for i := range 10_000 {
-		v.jobs = append(v.jobs, &job{local: true, history: h, JobInfo: schedule.JobInfo{Next: now,
+		v.jobs = append(v.jobs, &job{local: true, History: h, JobInfo: schedule.JobInfo{Next: now,
 			Name: fmt.Sprintf("invoices-%055d", i), Schedule: "every 30 minutes"}})
 	}
 	w := httptest.NewRecorder()
@@ -39,18 +41,4 @@ func TestThePageOfTenThousandFailingJobsIsSmall(t *testing.T) {
 		t.Errorf("got %d bytes, want at most 300 KB and all problems counted: %.3000s", w.Body.Len(),
 			w.Body)
 	}
-}
-
-// The cache has no Engine, so a read would panic.
-func TestTheHistoriesOfManyJobsAreReusedForLonger(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(*testing.T) {
-		s := &cache{local: histories{jobs: make(map[string]*history), ended: time.Now()}}
-		for i := range 50_000 {
-			s.local.jobs[fmt.Sprint(i)] = nil
-		}
-		s.LocalNames = func() []string { return []string{"0"} }
-		time.Sleep(9 * time.Second)
-		s.readLocal()
-	})
 }

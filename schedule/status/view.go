@@ -10,6 +10,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/schedule/internal/statuscache"
+	"github.com/quorumlock/quorumlock/schedule/internal/timeline"
 )
 
 // A view turns a snapshot into template data, using the options of a page. It reads no clock and
@@ -37,8 +39,9 @@ type layout struct {
 func (v view) layout(heading string, alarm bool) layout {
 	outage := !v.nodes.HasQuorum() && !v.starting
 	f := layout{Title: excerpt(v.title), Heading: heading, Alarm: alarm || outage || len(v.unsafe) > 0,
-		Replica: safetext.Text(v.cache.Identity), Now: v.now, Nodes: v.nodes, Unsafe: v.unsafeLists(),
-		ListURL: v.listURL(), PollMillis: historyTTL(len(v.jobs)).Milliseconds() / 2}
+		Replica: safetext.Text(v.replica.Identity), Now: v.now, Nodes: v.nodes,
+		Unsafe:  v.unsafeLists(),
+		ListURL: v.listURL(), PollMillis: statuscache.HistoryTTL(len(v.jobs)).Milliseconds() / 2}
 	if v.inactive != "" {
 		f.Notices = append(f.Notices, "This replica runs no ticks: "+v.inactive+".")
 	}
@@ -95,14 +98,14 @@ func (v view) problem(j *job) *message {
 // only if a replica ignores the pause.
 func (v view) runProblem(j *job) *message {
 	m := &message{Name: safetext.Text(j.Name), URL: v.jobURL(j.Name)}
-	streak := j.failures()
+	streak := j.Failures()
 	run, overdue := j.overdue(v.now)
 	pilingUp := j.isPilingUp(v.now)
 	retry, retrying := j.retrying(v.now)
 	switch ignoredBy := j.PauseIgnoredBy(); {
-	case j.removed, j.isPaused() && ignoredBy == "":
+	case j.removed, j.IsPaused() && ignoredBy == "":
 		return nil
-	case j.isPaused():
+	case j.IsPaused():
 		m.State, m.What = "missed", "may still run on "+excerpt(ignoredBy)+", despite the pause"
 		m.Why = "That replica ran the job recently with an earlier version of quorumlock," +
 			" which ignores pauses. Upgrade or stop it."
@@ -110,7 +113,8 @@ func (v view) runProblem(j *job) *message {
 		m.State, m.Why = stateOf(retry), v.describeRetry(j, retry, streak)
 		m.What = "is retrying its run of " + v.formatTime(retry.At) + ": " + v.retryState(retry)
 	case overdue && !pilingUp:
-		m.State, m.What, m.For = statusNames[run.Status], "has been running for ", v.timer(startOf(run))
+		m.State, m.What = statusNames[run.Status], "has been running for "
+		m.For = v.timer(timeline.StartOf(run))
 		m.Why = v.describeOverdue(j, run, streak)
 	case len(streak) > 0 && streak[0].At.Equal(j.Owed) && j.isInArrears(v.now):
 		return nil // arrears describes the failure
@@ -124,7 +128,7 @@ func (v view) runProblem(j *job) *message {
 			m.Why += " A run on " + runner(run) + " is unfinished."
 		}
 	case pilingUp:
-		ticks, oldest := j.behind()
+		ticks, oldest := j.Behind()
 		m.State = statusNames[oldest.Status]
 		m.What = fmt.Sprintf("has %d unfinished runs, since %s", ticks+1, v.formatTime(oldest.At))
 		m.Why = "They are still in progress, or their replicas crashed. The oldest started " +
@@ -156,7 +160,7 @@ func (v view) conflict(j *job) *message {
 // describeOverdue says where an overdue run is, and what else is wrong with its job.
 func (v view) describeOverdue(j *job, run ledger.TickStatus, streak []ledger.TickStatus) string {
 	text := "It runs " + runDetails(run) + "."
-	if hasNoResult(run) {
+	if timeline.HasNoResult(run) {
 		text = "It runs " + runDetails(run) + ", unless that replica crashed."
 	}
 	if median, known := j.medianDuration(); known {
@@ -173,7 +177,7 @@ func (v view) describeOverdue(j *job, run ledger.TickStatus, streak []ledger.Tic
 
 // pause describes the pause of a job, or returns nil if the job is not paused.
 func (v view) pause(j *job) *message {
-	if !j.isPaused() {
+	if !j.IsPaused() {
 		return nil
 	}
 	m := &message{Name: safetext.Text(j.Name), URL: v.jobURL(j.Name), State: "paused",
@@ -183,7 +187,7 @@ func (v view) pause(j *job) *message {
 	}
 	if run, overdue := j.overdue(v.now); overdue {
 		m.What += ". Its run on " + runner(run) + " is unfinished after "
-		m.For = v.timer(startOf(run))
+		m.For = v.timer(timeline.StartOf(run))
 	}
 	return m
 }
@@ -193,15 +197,15 @@ func (v view) pausedSince(j *job) string {
 	return "was paused " + v.at(j.pauseStart()) + " by " + excerpt(j.Pause.By)
 }
 
-func (h *history) pauseStart() time.Time {
-	return time.UnixMilli(h.Pause.Since).Truncate(time.Second)
+func (j *job) pauseStart() time.Time {
+	return time.UnixMilli(j.Pause.Since).Truncate(time.Second)
 }
 
-func (h *history) pauseReason() string {
-	if h.Pause.Reason == "" {
+func (j *job) pauseReason() string {
+	if j.Pause.Reason == "" {
 		return "No reason was given."
 	}
-	return "Reason: " + excerpt(strings.ReplaceAll(h.Pause.Reason, "\n", " "))
+	return "Reason: " + excerpt(strings.ReplaceAll(j.Pause.Reason, "\n", " "))
 }
 
 // describeFailures describes a job's consecutive failures, which are ordered newest first.
@@ -226,8 +230,8 @@ func (v view) describeFailures(j *job, streak []ledger.TickStatus) string {
 	case first.Status == ledger.StatusLost:
 		return "lost its run " + v.at(first.At)
 	case startedLate(first):
-		return "failed " + v.at(startOf(first).Truncate(time.Second)) + " " + runDetails(first) +
-			", due " + v.formatTime(first.At)
+		return "failed " + v.at(timeline.StartOf(first).Truncate(time.Second)) + " " +
+			runDetails(first) + ", due " + v.formatTime(first.At)
 	}
 	return "failed " + v.at(first.At) + " " + runDetails(first)
 }
@@ -243,7 +247,7 @@ func (v view) nextTick(j *job) nextTick {
 	switch {
 	case j.removed:
 		return nextTick{None: "Removed", At: "last seen " + v.formatTime(j.seen.Truncate(time.Minute))}
-	case j.isPaused():
+	case j.IsPaused():
 		return nextTick{None: "Paused", At: "since " + v.formatTime(j.pauseStart())}
 	case j.nextAttempt().After(v.now):
 		return nextTick{In: v.timer(j.nextAttempt()),

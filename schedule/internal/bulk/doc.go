@@ -1,3 +1,5 @@
-// Package bulk reruns the ticks of many jobs, a few at a time. The status page and the command
-// share it.
+// Package bulk answers one question: in which order, and how fast, are many ticks rerun?
+//
+// The command calls [Rerun] and waits. The status page starts a [Batch], which calls Rerun in the
+// background and keeps the results. Each single rerun goes through package operate.
 package bulk

@@ -156,8 +156,9 @@ func checkFields(name string, i int, applied reflect.Value, fields map[string]st
 	for _, path := range setFields(applied) {
 		switch reason, known := fields[path]; {
 		case !known:
-			errs = append(errs, validate.Errorf("%s: option %d sets %s, and this version of quorumlock"+
-				" does not know how that affects ticks: remove the option", name, i+1, path))
+			errs = append(errs, validate.Errorf(
+				"%s: option %d sets %s, and this version of quorumlock"+
+					" does not know how that affects ticks: remove the option", name, i+1, path))
 		case reason != allowed:
 			errs = append(errs, validate.Errorf("%s: %s", name, reason))
 		}

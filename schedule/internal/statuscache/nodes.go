@@ -1,0 +1,98 @@
+package statuscache
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// A nodeCheck is the result of the last health check of a node.
+type nodeCheck struct {
+	report quorum.NodeReport
+	sentAt time.Time // when the check in flight was sent; zero: none
+}
+
+func (c nodeCheck) lastLatency() time.Duration {
+	if !c.report.Reachable {
+		return 0
+	}
+	return c.report.Latency
+}
+
+var errNoAnswer = errors.New("does not answer")
+
+// Nodes returns the last known state of each node. A node whose check is overdue counts as not
+// answering.
+func (c *Cache) Nodes() []quorum.NodeReport {
+	c.mu.Lock()
+	checks := slices.Clone(c.checks)
+	c.mu.Unlock()
+	var all []quorum.NodeReport
+	for i, n := range checks {
+		switch state := c.engine.CachedReport(i); {
+		case state.Joining:
+			n.report = state
+		// Half the limit, because the check is sent a little after the HTTP request starts to wait.
+		case !n.sentAt.IsZero() && time.Since(n.sentAt) >= max(unresponsiveAfter/2, 2*n.lastLatency()):
+			n.report = quorum.NodeReport{Err: errNoAnswer}
+		case n.report.Err == nil && (!n.report.Reachable || state.Err != nil):
+			n.report = state // the node was never checked, or has failed since
+		}
+		all = append(all, n.report)
+	}
+	return all
+}
+
+// hasQuorum reports whether a majority of the nodes votes.
+func (c *Cache) hasQuorum() bool {
+	return c.isMajority(func(n quorum.NodeReport) bool { return n.Err == nil })
+}
+
+// majorityAnswers reports whether a majority of the nodes answers, whether or not they vote.
+func (c *Cache) majorityAnswers() bool {
+	return c.isMajority(func(n quorum.NodeReport) bool { return n.Reachable })
+}
+
+func (c *Cache) isMajority(counts func(quorum.NodeReport) bool) bool {
+	all, n := c.Nodes(), 0
+	for _, report := range all {
+		if counts(report) {
+			n++
+		}
+	}
+	return n >= vote.Majority(len(all))
+}
+
+// checkNodes checks each node separately, so that the page can show which nodes are slow.
+func (c *Cache) checkNodes() {
+	var all sync.WaitGroup
+	defer all.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range c.checks {
+		c.checks[i].sentAt = time.Now()
+		all.Go(func() {
+			report := c.engine.Check(context.Background(), i)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.checks[i] = nodeCheck{report: report}
+		})
+	}
+}
+
+// Probe checks the nodes in the background, so that the client notices a node that has stopped
+// answering. It does not block.
+func (c *Cache) Probe() { c.probeRefresh.start(c.probe) }
+
+func (c *Cache) probe() {
+	var all sync.WaitGroup
+	for i := range c.engine.Nodes() {
+		all.Go(func() { c.engine.Check(context.Background(), i) })
+	}
+	all.Wait()
+}

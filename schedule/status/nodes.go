@@ -1,0 +1,107 @@
+package status
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// A node is one node as this replica sees it.
+type node struct {
+	quorum.NodeReport
+	Name string // the address, without the password
+	Why  string // the reason why the node is not voting; empty if it votes
+}
+
+type nodes []node
+
+// nodes returns the last known state of each node.
+func (r *replica) nodes() (all nodes) {
+	for i, report := range r.Cache.Nodes() {
+		all = append(all, node{report, excerpt(r.Engine.NodeName(i)),
+			r.notVotingReason(report.Err)})
+	}
+	return all
+}
+
+// notVotingReason explains why a node is not voting, in the same words as the errors of redlock.
+func (r *replica) notVotingReason(err error) string {
+	if err == nil {
+		return ""
+	}
+	if errors.Is(err, quorum.ErrJoining) {
+		return "joining"
+	}
+	if wait, ok := errors.AsType[*quorum.WaitError](err); ok && !wait.Stepped && wait.Larger == 0 {
+		return "new or restarted, votes in " + formatDuration(wait.Left)
+	}
+	return excerpt(r.Explain(err).Error())
+}
+
+// Quorum returns the number of votes that make a majority.
+func (all nodes) Quorum() int { return vote.Majority(len(all)) }
+
+// Votes returns the number of voting nodes.
+func (all nodes) Votes() (votes int) {
+	for _, n := range all {
+		if n.Err == nil {
+			votes++
+		}
+	}
+	return votes
+}
+
+// inUse returns the nodes that are not joining.
+func (all nodes) inUse() nodes {
+	return slices.DeleteFunc(slices.Clone(all), func(n node) bool { return n.Joining })
+}
+
+// HasQuorum reports whether a majority votes.
+func (all nodes) HasQuorum() bool { return all.Votes() >= all.Quorum() }
+
+// quorumIn returns the time until enough nodes have left quarantine to form a majority. It returns
+// 0 if a majority already votes, or if waiting will not produce a majority.
+func (all nodes) quorumIn() time.Duration {
+	var waits []time.Duration
+	for _, n := range all {
+		if n.Err == nil {
+			waits = append(waits, 0)
+		} else if wait, ok := errors.AsType[*quorum.WaitError](n.Err); ok && !wait.Stepped {
+			waits = append(waits, max(wait.Left, 1))
+		}
+	}
+	if len(waits) < all.Quorum() {
+		return 0
+	}
+	slices.Sort(waits)
+	return waits[all.Quorum()-1]
+}
+
+// countdown returns a text such as "locks available in 7 s". The time is rounded up.
+func (all nodes) countdown() string {
+	return "locks available in " + formatRough(all.quorumIn()+time.Second-1)
+}
+
+// isStarting reports whether this replica has just started and is waiting for new nodes to vote.
+// That wait takes MaxTTL and is expected. The same wait at a later time is an outage.
+func (r *replica) isStarting(all nodes) bool {
+	wait := all.quorumIn()
+	return wait > 0 && r.Uptime()+wait <= 2*r.MaxTTL
+}
+
+// String returns a text such as "2 of 3 nodes vote" or "2 of 3 nodes vote, 1 joining".
+func (all nodes) String() string {
+	verb := "vote"
+	if all.Votes() == 1 {
+		verb = "votes"
+	}
+	text := fmt.Sprintf("%d of %s %s", all.Votes(), count(len(all), "node"), verb)
+	if joining := len(all) - len(all.inUse()); joining > 0 {
+		text += fmt.Sprintf(", %d joining", joining)
+	}
+	return text
+}

@@ -1,0 +1,52 @@
+package status
+
+import (
+	"context"
+	"errors"
+
+	"github.com/quorumlock/quorumlock/internal/sealed"
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/internal/inspect"
+)
+
+// A replica is a Scheduler as the handlers see it. The state that they share is in the Scheduler.
+type replica struct {
+	*inspect.Scheduler
+	public *schedule.Scheduler
+}
+
+func replicaOf(s *schedule.Scheduler) (*replica, error) {
+	if s == nil || sealed.Open(s).Engine == nil {
+		return nil, errors.New("the Scheduler is nil: make one with schedule.New")
+	}
+	return &replica{sealed.Open(s), s}, nil
+}
+
+// localSnapshot returns the state of this replica's jobs. It blocks like Cache.RefreshLocal.
+func (r *replica) localSnapshot(ctx context.Context) *snapshot {
+	return r.snapshot(r.Cache.RefreshLocal(ctx))
+}
+
+// fullSnapshot is like localSnapshot, but includes the other jobs that the nodes list. It blocks
+// like Cache.RefreshAll.
+func (r *replica) fullSnapshot(ctx context.Context) *snapshot {
+	v := r.snapshot(r.Cache.RefreshAll(ctx))
+	r.addOthers(v)
+	return v
+}
+
+// inactiveReason returns why this replica runs no ticks even with healthy nodes, or "".
+func (r *replica) inactiveReason() string {
+	switch started, shutDown := r.State(); {
+	case shutDown:
+		return "the scheduler is shut down"
+	case !started:
+		return "the scheduler is not started"
+	}
+	select {
+	case <-r.Done:
+		return "the client is closed"
+	default:
+		return ""
+	}
+}
