@@ -3,6 +3,7 @@ package schedule
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -327,4 +328,52 @@ func TestWithAttemptsValidation(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestNewestReplicaStartsNextAttempt(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		all := make(map[string]*replica)
+		up := func(name string) { all[name] = f.deploy(name, halfPast(), time.Hour, WithAttempts(10)) }
+		for _, name := range names(4) {
+			up(name)
+		}
+		f.sleepUntil(31 * time.Minute)
+		for step := range 6 {
+			youngest := fmt.Sprint("new-", step)
+			up(youngest)
+			time.Sleep(10 * time.Second)
+			_ = all[f.record.Runs("")[step].Replica].Shutdown(canceled())
+			time.Sleep(time.Minute)
+			if runs := f.record.Runs(""); len(runs) != step+2 || runs[step+1].Replica != youngest {
+				f.Fatalf("got %+v, want attempt %d on %s", runs, step+2, youngest)
+			}
+		}
+		// The newest replica stops, so an older replica takes over.
+		_ = all["new-5"].Shutdown(canceled())
+		time.Sleep(time.Minute)
+		if runs := f.record.Runs(""); len(runs) != 8 {
+			f.Errorf("got %+v, want attempt 8", runs)
+		}
+	})
+}
+
+func TestRunThatARebootInterruptsIsRepeatedOnlyWithAttempts(t *testing.T) {
+	t.Parallel()
+	for attempts := 1; attempts <= 2; attempts++ {
+		t.Run(fmt.Sprint("attempts=", attempts), func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				opts := []JobOption{WithCatchUp(1, time.Hour), WithCatchUpAfterRestart(), WithAttempts(attempts)}
+				r := f.deploy("a", halfPast(), 2*time.Minute, opts...)
+				f.sleepUntil(31 * time.Minute)
+				r.cut()
+				f.powerCut(5*time.Minute, 0)
+				f.deploy("b", halfPast(), 0, opts...)
+				time.Sleep(2 * time.Minute)
+				runs, lost := len(f.record.Runs("")), len(f.missed.all())
+				if runs != attempts || lost != 2-attempts {
+					f.Errorf("got %d runs and the reports %v, want %d and %d", runs, f.reports(), attempts, 2-attempts)
+				}
+			})
+		})
+	}
 }

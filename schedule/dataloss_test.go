@@ -1,8 +1,13 @@
 package schedule
 
 import (
+	"fmt"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 )
 
 // startRunWithout starts a run whose tick record is on all nodes except the given one.
@@ -87,5 +92,144 @@ func TestTickThatWaitsForCatchUpIsReportedAfterPowerCut(t *testing.T) {
 		f.sleepUntil(4*time.Minute + 59*second)
 		f.wantRunsAfter(0, 4*time.Minute)
 		f.wantReports("3+2 lost")
+	})
+}
+
+func TestTicksOfAPowerCutAreReportedOnce(t *testing.T) {
+	t.Parallel()
+	long.Test(t)
+	for empty := range 3 {
+		t.Run(fmt.Sprint("empty=", empty), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				f := newFleet(t, 3)
+				all := f.start(2, second, WithCatchUp(5, time.Hour))
+				time.Sleep(5*time.Minute + 40*second)
+				f.stop(all)
+				f.powerCut(3*time.Hour, empty)
+				for range 2 { // the second deploy reports nothing
+					all = f.start(2, second, WithCatchUp(5, time.Hour))
+					time.Sleep(3 * time.Minute)
+					f.stop(all)
+				}
+				f.check()
+				f.wantReports("185+179 lost")
+				for _, e := range f.missed.all() {
+					if !strings.Contains(e.Err.Error(), "most nodes have restarted, failed over") {
+						t.Errorf("got %v, want the cause in the error", e.Err)
+					}
+				}
+			})
+		})
+	}
+}
+
+// One node is down for a few ticks. Later the other nodes restart empty, one at a time.
+func TestGapOnOneNodeIsNotReported(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		all := f.start(1, 0)
+		time.Sleep(100 * second)
+		f.nodes.Node(0).Stop()
+		time.Sleep(4 * time.Minute)
+		f.nodes.Node(0).Start()
+		for _, n := range f.nodes.Nodes()[1:] {
+			time.Sleep(4 * time.Minute)
+			n.Stop()
+			n.StartEmpty()
+		}
+		f.stop(all)
+		all = f.start(1, 0)
+		time.Sleep(3 * time.Minute)
+		f.stop(all)
+		f.wantReports()
+	})
+}
+
+func TestAttemptIsReportedAfterTotalDataLoss(t *testing.T) {
+	withAttemptFixture(t, func(f *attemptFixture) {
+		f.join(2, everyHour(), WithAttempts(3))
+		f.next(1, 2*time.Hour)
+		f.wantNoAttempt()
+		f.powerCut(second, 3)
+		f.wantNoAttempt()
+		f.wantReports("60+0 lost")
+	})
+}
+
+func TestRunSurvivesRollingDataLoss(t *testing.T) {
+	withAttemptFixture(t, func(f *attemptFixture) {
+		f.join(2, everyHour(), WithAttempts(3))
+		a := f.next(1, 2*time.Hour)
+		for _, n := range f.nodes.Nodes() {
+			n.Stop()
+			n.StartEmpty()
+			f.wantNoAttempt()
+		}
+		a.returns <- nil
+		f.wantNoAttempt()
+		f.wantStatus(FateDone)
+		f.wantReports()
+	})
+}
+
+func TestNewNodesBeginWithoutMissedTicks(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		f.powerCut(300*time.Millisecond, 3)
+		var all []*replica
+		for _, name := range names(3) {
+			r := f.replica(name, 0)
+			r.job("job", everySecond(), 0)
+			r.Start()
+			all = append(all, r)
+			time.Sleep(6 * second) // the last replica starts after the quarantine
+		}
+		time.Sleep(time.Minute)
+		f.stop(all)
+		f.wantReports()
+		if len(f.skips(ErrTickUndecided)) == 0 {
+			t.Error("no tick was skipped, want those before the nodes voted")
+		}
+	})
+}
+
+func TestTicksAreReportedLostAfterDataLoss(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		all := f.start(3, time.Second, WithCatchUp(10, time.Hour))
+		time.Sleep(5*time.Minute + 30*time.Second)
+		for _, n := range f.nodes.Nodes() {
+			n.Stop()
+		}
+		time.Sleep(5 * time.Minute)
+		for _, n := range f.nodes.Nodes() {
+			n.StartEmpty()
+		}
+		time.Sleep(10 * time.Minute)
+		f.stop(all)
+		f.check()
+		f.wantReports("10+4 lost")
+	})
+}
+
+func TestCompletedTickIsNotLostAfterDataLoss(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		all := f.start(3, time.Second)
+		time.Sleep(time.Until(f.began.Truncate(time.Minute).Add(5*time.Minute + 10*time.Second)))
+		for _, n := range f.nodes.Nodes() {
+			n.Stop()
+			n.StartEmpty()
+		}
+		time.Sleep(10 * time.Minute)
+		f.stop(all)
+		if missed := f.record.Missed("job", f.due(time.Minute)); len(missed) != len(f.missed.all()) {
+			t.Errorf("did not run: %v; reported: %v", missed, f.reports())
+		}
 	})
 }

@@ -1,10 +1,7 @@
 package schedule
 
 import (
-	"bytes"
 	"context"
-	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -144,98 +141,6 @@ func TestEditKeepsTheTicksThatBothSchedulesHave(t *testing.T) {
 	})
 }
 
-// The tick of minute 5 is at 06:23 with the narrow spread, and at 16:23 with the wide one.
-func TestPeriodRunsOnceWhateverItsOffset(t *testing.T) {
-	none, narrow, wide := WithTags("none"), WithSpread(10*time.Minute), WithSpread(time.Hour)
-	var stories []story
-	for _, c := range []struct {
-		name     string
-		from, to JobOption
-		minute   float64
-		runs     string
-	}{
-		{"added after the run", none, wide, 8, "05:00"},
-		{"added just before the new time", none, narrow, 6.38, "05:00"},
-		{"widened after the run", narrow, wide, 8, "06:23"},
-		{"narrowed between the times", wide, narrow, 8, "06:23"},
-		{"removed between the times", wide, none, 8, "05:00"},
-		{"narrowed before both times", wide, narrow, 3, "06:23"},
-		{"narrowed after the run", wide, narrow, 18, "16:23"},
-	} {
-		stories = append(stories, story{"a row's spread is " + c.name, func(d *database) {
-			d.set("5 0 * * *", c.from, WithGrace(30*second))
-			d.publish()
-			d.atMinute(c.minute)
-			d.set("5 0 * * *", c.to, WithGrace(30*second))
-			d.publish()
-		}, c.runs, ""}, story{"beside an old replica, a spread is " + c.name, func(d *database) {
-			d.deploy("old", gocron.CronJob("5 0 * * *", false), 0, c.from)
-			d.atMinute(c.minute)
-			d.deploy("new", gocron.CronJob("5 0 * * *", false), 0, c.to)
-		}, c.runs, ""})
-	}
-	playAll(t, append(stories, story{"the offset grows by two intervals", func(d *database) {
-		d.set("*/5 0 * * *", narrow)
-		d.publish()
-		d.atMinute(7)
-		d.set("*/5 0 * * *", wide)
-		d.publish()
-	}, "01:23 06:23 21:23 26:23", ""},
-		story{"one node has only the result, and one loses its data", func(d *database) {
-			d.set("5 0 * * *")
-			d.publish()
-			d.atMinute(4.9)
-			d.nodes.Node(2).Stop()
-			d.nodes.Node(2).StartEmpty() // it does not vote yet, so it gets no commit
-			d.atMinute(6)
-			d.nodes.Node(0).Stop()
-			d.nodes.Node(0).StartEmpty()
-			d.atMinute(8)
-			d.set("5 0 * * *", wide)
-			d.publish()
-		}, "05:00", ""}))
-}
-
-// The tick of minute 5 runs, and then a spread moves it to 16:23.
-func TestPeriodWithoutEvidenceIsReported(t *testing.T) {
-	const lost = "16.383333333333333+0 lost"
-	late := WithCatchUp(5, time.Hour)
-	play := func(steps ...func(*database)) func(*database) {
-		return func(d *database) {
-			d.set("5 0 * * *", late)
-			d.publish()
-			for i, step := range steps {
-				d.atMinute(float64(4 + 2*i))
-				step(d)
-			}
-		}
-	}
-	spread := func(d *database) {
-		d.set("5 0 * * *", late, WithSpread(time.Hour))
-		d.publish()
-	}
-	wipe := func(d *database) {
-		for i := range 3 {
-			d.nodes.Node(i).Stop()
-			d.nodes.Node(i).StartEmpty()
-		}
-	}
-	stop, start := func(d *database) { d.stop(d.replicas) }, func(d *database) { d.start() }
-	wait := func(*database) {}
-	playAll(t, []story{
-		{"the data is lost before the edit", play(wait, wipe, spread), "05:00", lost},
-		{"only the replica knows the old offset", play(wait, spread, wipe), "05:00", lost},
-		{"only the nodes know it", play(wait, wipe, stop, spread, start), "05:00", lost},
-		{"no replica is up at the new time", play(wait, wipe, spread, stop), "05:00", lost},
-		{"but the old offset was gone before its time", func(d *database) {
-			play()(d)
-			spread(d)
-			d.atMinute(8)
-			wipe(d)
-		}, "16:23", ""},
-	})
-}
-
 // A replica runs the newest tick as soon as it starts, so that run does not show that the older
 // ticks were reported.
 func TestLaterRunHidesNoMissedTick(t *testing.T) {
@@ -303,25 +208,6 @@ func TestRowWithoutEvidenceIsRunOrReported(t *testing.T) {
 	})
 }
 
-func TestFirstUseNamesTheOverdueRowsOnce(t *testing.T) {
-	withFleet(t, func(f *fleet) {
-		d := newDatabase(f)
-		d.remind(2)
-		d.put(Job{Name: "frequent", When: everyMinute(), Since: d.at(0), Run: succeeds})
-		d.put(Job{Name: "not due", When: halfPast(), Since: d.at(0), Run: succeeds})
-		d.atMinute(5.5)
-		var log bytes.Buffer
-		logger := WithLogger(slog.New(slog.NewTextHandler(&log, nil)))
-		d.start(logger)
-		d.start(logger)
-		d.publish()
-		d.stop(d.replicas)
-		if strings.Count(log.String(), `jobs="[job frequent]" count=2`) != 1 {
-			t.Errorf("got the log %s, want one warning that names two rows", &log)
-		}
-	})
-}
-
 func TestOldTickNeverCallsAMovedReminder(t *testing.T) {
 	retry := WithRetry(1, 10*time.Minute)
 	// first makes the row's run take some time and fail, and waits until minute 3.
@@ -366,45 +252,5 @@ func TestOldTickNeverCallsAMovedReminder(t *testing.T) {
 			d.remind(3, WithGrace(time.Minute))
 			d.start()
 		}, "02:00 03:00", ""},
-	})
-}
-
-func TestDeletedRowsStayUnlistedWhenANodeReturns(t *testing.T) {
-	t.Parallel()
-	for rows, deploy := range map[int]bool{3: true, 510: false} { // 500 get lasting records
-		t.Run(fmt.Sprint(rows), func(t *testing.T) {
-			withFleet(t, func(f *fleet) {
-				d := newDatabase(f)
-				for _, name := range names(rows) {
-					d.put(Job{Name: name, When: everyHour(), Run: succeeds})
-				}
-				d.start()
-				f.nodes.Node(0).Stop()
-				d.edit(func() { clear(d.rows) })
-				if d.publish(); deploy {
-					d.stop(d.replicas)
-					d.start()
-				}
-				d.atMinute(2)
-				f.nodes.Node(0).Start()
-				d.atMinute(3)
-				if jobs, err := ReadJobs(f.Context(), d.operator); len(jobs) > 0 || err != nil {
-					t.Errorf("got %d jobs and %v, want none", len(jobs), err)
-				}
-			})
-		})
-	}
-}
-
-func TestTicksOfARowYieldToALongManualRun(t *testing.T) {
-	withFleet(t, func(f *fleet) {
-		d := newDatabase(f)
-		d.set("3 0 * * *", WithCatchUp(1, time.Hour))
-		d.change(func(j *Job) { j.Run = (&replica{fleet: f}).recordingRun(4 * time.Minute) })
-		d.start()
-		_, err := Trigger(f.Context(), d.operator, "job")
-		d.must(err)
-		d.atMinute(10)
-		f.wantRunsAfter(time.Minute, 3*time.Minute)
 	})
 }

@@ -283,3 +283,53 @@ func TestUserTextIsSanitized(t *testing.T) {
 		}
 	})
 }
+
+// Ticks during the power cut are lost. Ticks during the quarantine that follows are missed.
+func TestLostAndMissedTicksHaveALogLineEach(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		r, log := f.loggingReplica("a", slog.LevelWarn)
+		r.job("job", everySecond(), 0)
+		r.Start()
+		time.Sleep(20*second + 300*time.Millisecond)
+		f.powerCut(150*second, 3)
+		time.Sleep(3 * time.Minute)
+		r.stop()
+		for message, want := range map[string][2]string{
+			`msg="schedule: tick lost`:   {"and 149 earlier", "check its effects"},
+			`msg="schedule: tick missed`: {"and 8 earlier, starting at 2000-01-01T00:", "rerun the tick"},
+		} {
+			got := log.lines(message)
+			if len(got) != 1 || !strings.Contains(got[0], want[0]) || !strings.Contains(got[0], want[1]) {
+				t.Errorf("got %q, want one line with %q", got, want)
+			}
+		}
+	})
+}
+
+// Two jobs miss ten ticks each. The summary line counts all twenty.
+func TestLogCountsEachMissedTick(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		r, log := f.loggingReplica("a", slog.LevelWarn)
+		r.job("one", everyMinute(), 0)
+		r.job("two", everyMinute(), 0)
+		r.Start()
+		time.Sleep(5*time.Minute + 30*time.Second)
+		outage([]*replica{r}, 10*time.Minute)
+		time.Sleep(10 * time.Minute)
+		r.stop()
+		lines := log.lines("schedule: ticks missed")
+		if len(lines) != 1 {
+			t.Fatalf("%d summary lines, want 1: %q", len(lines), log.lines(""))
+		}
+		for _, wantText := range []string{" ticks=20 ", " jobs=2 ", "since=2000-01-01T00:06:00.000Z",
+			"until=2000-01-01T00:15:00.000Z"} {
+			if !strings.Contains(lines[0], wantText) {
+				t.Errorf("got %s, want it to contain %s", lines[0], wantText)
+			}
+		}
+	})
+}

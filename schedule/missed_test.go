@@ -1,8 +1,9 @@
 package schedule
 
 import (
+	"context"
 	"errors"
-	"log/slog"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -11,8 +12,8 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
-	"github.com/quorumlock/quorumlock/redlock"
 )
 
 func TestNoTickIsMissedWithoutFaults(t *testing.T) {
@@ -44,23 +45,6 @@ func TestTicksOfAnOutageAreReportedOnce(t *testing.T) {
 	})
 }
 
-func TestMissedTicksAreRunLate(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, 3)
-		all := f.start(3, time.Second, WithCatchUp(3, time.Hour))
-		time.Sleep(5*time.Minute + 30*time.Second)
-		outage(all, 10*time.Minute)
-		time.Sleep(10 * time.Minute)
-		f.stop(all)
-		f.record.Once(f)
-		f.wantReports("12+6")
-		if got := len(f.record.Missed("job", f.due(time.Minute))); got != 7 {
-			t.Errorf("%d ticks did not run, want 7", got)
-		}
-	})
-}
-
 func TestLostRunIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -73,25 +57,6 @@ func TestLostRunIsReportedOnce(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		f.stop(slices.Delete(all, at, at+1))
 		f.wantReports("5+0 lost")
-	})
-}
-
-func TestCatchUpAfterDowntime(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, 3)
-		all := f.start(2, time.Second, WithCatchUp(1, 24*time.Hour))
-		time.Sleep(5*time.Minute + 30*time.Second)
-		f.stop(all)
-		time.Sleep(3 * time.Hour)
-		all = f.start(2, time.Second, WithCatchUp(1, 24*time.Hour))
-		time.Sleep(5 * time.Minute)
-		f.stop(all)
-		f.record.Once(f)
-		f.wantReports("184+178")
-		if got := len(f.record.Missed("job", f.due(time.Minute))); got != 179 {
-			t.Errorf("%d ticks did not run, want 179", got)
-		}
 	})
 }
 
@@ -135,26 +100,6 @@ func TestTicksBeforeJobExistedAreNotReported(t *testing.T) {
 	}
 }
 
-func TestTicksAreReportedLostAfterDataLoss(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, 3)
-		all := f.start(3, time.Second, WithCatchUp(10, time.Hour))
-		time.Sleep(5*time.Minute + 30*time.Second)
-		for _, n := range f.nodes.Nodes() {
-			n.Stop()
-		}
-		time.Sleep(5 * time.Minute)
-		for _, n := range f.nodes.Nodes() {
-			n.StartEmpty()
-		}
-		time.Sleep(10 * time.Minute)
-		f.stop(all)
-		f.check()
-		f.wantReports("10+4 lost")
-	})
-}
-
 func TestLongOutageCountsEveryTick(t *testing.T) {
 	t.Parallel()
 	long.Test(t)
@@ -180,28 +125,6 @@ func TestLongOutageCountsEveryTick(t *testing.T) {
 	})
 }
 
-func TestTickOfStalledReplicaIsCaughtUp(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, 3)
-		var all []*replica
-		for _, name := range names(3) {
-			r := f.replica(name, 0)
-			stallOnce(&r.registry.access, 1500*time.Millisecond, func() {})
-			r.job("job", everySecond(), time.Millisecond, WithCatchUp(5, time.Hour))
-			r.Start()
-			all = append(all, r)
-		}
-		time.Sleep(2*time.Minute + 500*time.Millisecond)
-		f.stop(all)
-		f.record.Once(f)
-		f.wantReports()
-		if missed := f.record.Missed("job", f.due(time.Second)); len(missed) > 0 {
-			t.Errorf("did not run: %v", missed)
-		}
-	})
-}
-
 func TestLongRunIsNotLost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -213,24 +136,6 @@ func TestLongRunIsNotLost(t *testing.T) {
 		f.wantReports()
 		if got := len(f.record.Runs("job")); got != 3 {
 			t.Errorf("%d runs, want 3: the ticks in between were skipped", got)
-		}
-	})
-}
-
-func TestCompletedTickIsNotLostAfterDataLoss(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, 3)
-		all := f.start(3, time.Second)
-		time.Sleep(time.Until(f.began.Truncate(time.Minute).Add(5*time.Minute + 10*time.Second)))
-		for _, n := range f.nodes.Nodes() {
-			n.Stop()
-			n.StartEmpty()
-		}
-		time.Sleep(10 * time.Minute)
-		f.stop(all)
-		if missed := f.record.Missed("job", f.due(time.Minute)); len(missed) != len(f.missed.all()) {
-			t.Errorf("did not run: %v; reported: %v", missed, f.reports())
 		}
 	})
 }
@@ -256,107 +161,164 @@ func TestRemoveStopsScans(t *testing.T) {
 	})
 }
 
-func TestUnderOverlapAllowMissedTicksAreRunLate(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, 3)
-		all := f.start(3, time.Second, WithCatchUp(3, time.Hour), WithOverlap(OverlapAllow))
-		time.Sleep(5*time.Minute + 30*time.Second)
-		outage(all, 10*time.Minute)
-		time.Sleep(10 * time.Minute)
-		f.stop(all)
-		f.record.Once(f)
-		f.wantReports("12+6")
-		if got := len(f.record.Missed("job", f.due(time.Minute))); got != 7 {
-			t.Errorf("%d ticks did not run, want 7", got)
-		}
-	})
-}
-
-// Two jobs miss ten ticks each. The summary line counts all twenty.
-func TestLogCountsEachMissedTick(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, 3)
-		r, log := f.loggingReplica("a", slog.LevelWarn)
-		r.job("one", everyMinute(), 0)
-		r.job("two", everyMinute(), 0)
-		r.Start()
-		time.Sleep(5*time.Minute + 30*time.Second)
-		outage([]*replica{r}, 10*time.Minute)
-		time.Sleep(10 * time.Minute)
-		r.stop()
-		lines := log.lines("schedule: ticks missed")
-		if len(lines) != 1 {
-			t.Fatalf("%d summary lines, want 1: %q", len(lines), log.lines(""))
-		}
-		for _, wantText := range []string{" ticks=20 ", " jobs=2 ", "since=2000-01-01T00:06:00.000Z",
-			"until=2000-01-01T00:15:00.000Z"} {
-			if !strings.Contains(lines[0], wantText) {
-				t.Errorf("got %s, want it to contain %s", lines[0], wantText)
-			}
-		}
-	})
-}
-
-func TestWithCatchUpValidation(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		r := newFleet(t, 3).replica("a", 0)
-		for wantText, opts := range map[string][]JobOption{
-			"from 1 to 100 ticks": {WithCatchUp(0, time.Hour)},
-			"from 1 to 100":       {WithCatchUp(101, time.Hour)},
-			"must be positive":    {WithCatchUp(1, 0)},
-			"longer than the":     {WithCatchUp(1, time.Minute), WithGrace(time.Minute)},
-			"the Grace of 30s":    {WithCatchUp(1, 20*time.Second)},
-			"needs a history":     {WithCatchUp(1, time.Minute), WithHistory(0)},
-		} {
-			_, err := r.Add("job", everyMinute(), r.recordingRun(0), opts...)
-			if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), wantText) {
-				t.Errorf("got %v, want ErrInvalid containing %q", err, wantText)
-			}
-		}
-		r.stop()
-	})
-}
-
-// Runs that last almost until the next tick leave little time to catch up. A tick that is not
-// caught up before the nodes trim its part of the history must be reported.
-func TestTicksNotCaughtUpInTimeAreReported(t *testing.T) {
-	t.Parallel()
-	long.Test(t)
-	for _, takes := range []time.Duration{50 * time.Second, 58 * time.Second, 70 * time.Second} {
-		t.Run(takes.String(), func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
-				f := newFleet(t, 3)
-				all := f.start(3, takes, WithCatchUp(100, 24*time.Hour))
-				time.Sleep(10*time.Minute + 30*time.Second)
-				f.stop(all)
-				from := time.Now()
-				time.Sleep(80 * time.Minute)
-				to := time.Now()
-				all = f.start(3, takes, WithCatchUp(100, 24*time.Hour))
-				time.Sleep(4 * time.Hour)
-				f.stop(all)
-				missed, reported := 0, f.countReported()
-				for _, at := range f.record.Missed("job", f.due(time.Minute)) {
-					if at.After(from) && at.Before(to) {
-						missed++
-					}
-				}
-				if reported != missed {
-					t.Errorf("%d ticks of the outage did not run, %d were reported", missed, reported)
-				}
-				t.Logf("of 80 ticks %d did not run", missed)
-			})
-		})
-	}
-}
-
 func TestLostTickStringWithoutReplica(t *testing.T) {
 	t.Parallel()
 	if got := (TickRecord{Fate: FateLost}).String(); !strings.Contains(got, "lost") {
 		t.Errorf("got %q, want it to say that the tick was lost", got)
 	}
+}
+
+func TestEveryMissedTickIsReportedForAnyIntervalAndGrace(t *testing.T) {
+	t.Parallel()
+	long.Test(t)
+	for _, c := range []struct {
+		every time.Duration
+		opts  []JobOption
+		late  int
+	}{
+		{every: 100 * time.Millisecond},
+		{every: 100 * time.Millisecond, opts: []JobOption{WithGrace(time.Minute)}},
+		{every: 300 * time.Millisecond, opts: []JobOption{WithHistory(1)}},
+		{every: time.Second, opts: []JobOption{WithHistory(1)}},
+		{every: time.Second, opts: []JobOption{WithGrace(time.Hour), WithCatchUp(2, 2*time.Hour)}, late: 2},
+		{every: time.Minute, opts: []JobOption{WithGrace(2 * time.Hour)}},
+		{every: time.Minute, opts: []JobOption{WithGrace(time.Hour), WithCatchUp(2, 2*time.Hour)}, late: 2},
+	} {
+		for _, fault := range []string{"restart", "late Add", "partition"} {
+			t.Run(fmt.Sprint(c.every, " ", len(c.opts), " options, ", fault), func(t *testing.T) {
+				withFleet(t, func(f *fleet) {
+					when := gocron.DurationJob(c.every)
+					time.Sleep(c.every / 2)
+					r := f.deploy("a", when, 0, c.opts...)
+					time.Sleep(5 * c.every)
+					switch down := 40 * c.every; fault {
+					case "partition":
+						outage([]*replica{r}, down)
+					case "restart":
+						r.stop()
+						time.Sleep(down)
+						r = f.deploy("b", when, 0, c.opts...)
+					default:
+						_ = r.Remove("job")
+						time.Sleep(down)
+						r.job("job", when, 0, c.opts...)
+					}
+					time.Sleep(200 * c.every)
+					f.stop([]*replica{r})
+					late := 0
+					for _, run := range f.record.Runs("") {
+						if run.Missed {
+							late++
+						}
+					}
+					missed := len(f.record.Missed("job", f.due(c.every)))
+					if missed < 30 || f.countReported() != missed || late != c.late {
+						f.Errorf("%d ticks did not run; got %d reported and %d caught up, want all and %d",
+							missed, f.countReported(), late, c.late)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestBlockedObserverDoesNotStallScheduler(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		release := make(chan struct{})
+		r := f.replica("a", 0, WithObserver(&Observer{Missed: func(TickEvent) { <-release }}))
+		r.job("job", everyMinute(), 0, WithCatchUp(1, time.Hour))
+		r.Start()
+		outage([]*replica{r}, 5*time.Minute+40*second)
+		time.Sleep(2 * time.Minute)
+		if got := len(f.record.Missed("job", f.due(time.Minute))); got != 4 {
+			t.Errorf("%d ticks did not run, want 4 of the 5", got)
+		}
+		time.AfterFunc(time.Minute, func() { close(release) })
+		ctx, cancel := context.WithTimeout(t.Context(), 5*second)
+		defer cancel()
+		began := time.Now()
+		err := r.Shutdown(ctx)
+		if took := time.Since(began); took > 5*second+settleTime || !errors.Is(err, ctx.Err()) {
+			t.Errorf("Shutdown: %v after %v, want it to end with its context", err, took)
+		}
+		<-release
+	})
+}
+
+// threeJobs starts replicas with a daily, an hourly and a one-minute job.
+func (f *fleet) threeJobs(nodes []*fakenode.Node) (stop func()) {
+	var all []*replica
+	for _, name := range names(3) {
+		c := clientOn(f.T, nodes...)
+		s, err := New(c, WithObserver(&Observer{Missed: f.missed.add}))
+		if err != nil {
+			f.Fatal(err)
+		}
+		r := &replica{Scheduler: s, fleet: f, name: name, client: c}
+		r.job("daily", gocron.CronJob("0 3 * * *", false), second, WithCatchUp(1, 12*time.Hour))
+		r.job("hourly", everyHour(), second, WithCatchUp(24, 2*time.Hour))
+		r.job("minute", everyMinute(), 0, WithCatchUp(5, time.Hour))
+		r.Start()
+		all = append(all, r)
+	}
+	return func() {
+		f.stop(all)
+		for _, r := range all {
+			_ = r.client.Close()
+		}
+	}
+}
+
+// scriptsPerMinute returns how many tick scripts the node runs in each of the next minutes.
+func scriptsPerMinute(n *fakenode.Node, minutes int) (load []int) {
+	count := func() int {
+		return n.Count("claim") + n.Count("commit") + n.Count("ticks") + n.Count("result") +
+			n.Count("announce") + n.Count("waiting") + n.Count("retry")
+	}
+	for range minutes {
+		before := count()
+		time.Sleep(time.Minute)
+		load = append(load, count()-before)
+	}
+	return load
+}
+
+func TestAfterThreeHoursWithoutReplicas(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := &fleet{T: t, began: time.Now()}
+		nodes := []*fakenode.Node{fakenode.New("a:1"), fakenode.New("b:1"), fakenode.New("c:1")}
+		stop := f.threeJobs(nodes)
+		time.Sleep(40 * second)
+		before := scriptsPerMinute(nodes[0], 10)
+		stop()
+		time.Sleep(3 * time.Hour)
+		stop = f.threeJobs(nodes)
+		after := scriptsPerMinute(nodes[0], 10)
+		stop()
+		f.record.Once(f)
+		for job, want := range map[string]string{"daily": "[03:00]", "hourly": "[02:00 03:00]",
+			"minute": "[03:06 03:07 03:08 03:09 03:10]"} {
+			var late []string
+			for _, run := range f.record.Runs(job) {
+				if run.Missed {
+					late = append(late, run.At.Format("15:04"))
+				}
+			}
+			if fmt.Sprint(late) != want {
+				t.Errorf("%s ran late for %v, want %s", job, late, want)
+			}
+		}
+		if got := slices.Sorted(slices.Values(f.reports())); !slices.Equal(got, []string{"185+174", "60+0"}) {
+			t.Errorf("reported %v, want one event for each job that has ticks left over", got)
+		}
+		// The first minute must cost fewer scripts than there are missed ticks (184). After that,
+		// the load must return to normal.
+		if after[0] >= 184 || slices.Max(after[2:]) > 3*slices.Max(before) {
+			t.Error("the load after the downtime is too high")
+		}
+		t.Logf("scripts a minute on one node: before %v, afterwards %v", before, after)
+	})
 }

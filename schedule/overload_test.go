@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -159,53 +158,6 @@ func TestTickThatMeetsTheRunOfAnEditedRowIsSkipped(t *testing.T) {
 		}
 		f.wantReports()
 	})
-}
-
-// All runs take equally long, so the replicas get their slots at the same time.
-func TestTickThatWaitedCostsOneLookup(t *testing.T) {
-	withFleet(t, func(f *fleet) {
-		const ticks = 40
-		d := newDatabase(f)
-		d.putRows("job", ticks, "2 * * * *", 5*second, WithSpread(5*second))
-		for range 6 {
-			d.start(WithConcurrency(1))
-		}
-		var lookups atomic.Int64
-		d.fail(func() error { lookups.Add(1); time.Sleep(20 * time.Millisecond); return nil })
-		f.sleepUntil(3 * time.Minute)
-		if runs := len(f.record.Runs("")); runs != ticks || lookups.Load() > ticks*5/4 {
-			f.Errorf("got %d runs and %d lookups, want %d of each", runs, lookups.Load(), ticks)
-		}
-	})
-}
-
-func TestFrequentRefreshesShareLoads(t *testing.T) {
-	t.Parallel()
-	for takes, most := range map[time.Duration]int64{0: 30, second: 16} {
-		t.Run(takes.String(), func(t *testing.T) {
-			withFleet(t, func(f *fleet) {
-				d := newDatabase(f)
-				r := d.start()
-				var loads atomic.Int64
-				d.fail(func() error { loads.Add(1); time.Sleep(takes); return nil })
-				add := func(i int) {
-					d.putRows(fmt.Sprint(i), 1, "30 * * * *", 0)
-					d.must(Refresh(f.Context(), d.operator))
-					time.Sleep(2 * second)
-				}
-				for i := range 60 {
-					add(i)
-				}
-				time.Sleep(20 * second)
-				if n := len(r.Jobs()); n != 60 || loads.Load() > most {
-					f.Errorf("got %d jobs after %d loads, want 60 after at most %d", n, loads.Load(), most)
-				}
-				if add(60); len(r.Jobs()) != 61 {
-					f.Error("a refresh after a quiet time was delayed")
-				}
-			})
-		})
-	}
 }
 
 // The tick of minute 2 meets the job's own run, which ends at 2:00.5. Its slot goes to "other0".

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"errors"
 	"fmt"
 	"runtime/debug"
 )
@@ -27,4 +28,20 @@ func panicStack(v any) []byte {
 		return p.stack
 	}
 	return debug.Stack()
+}
+
+// safeRunError returns the error of a run, or a substitute if that error's methods panic, as those
+// of a nil pointer do. The methods are called later, where a panic would end the process.
+func safeRunError(err error) (safe error) {
+	if err == nil {
+		return nil
+	}
+	defer func() {
+		if recover() != nil {
+			safe = fmt.Errorf("schedule: the run returned a %T whose methods panic;"+
+				" if that is a nil pointer, return nil instead", err)
+		}
+	}()
+	_, _ = err.Error(), errors.Is(err, errGoexit)
+	return err
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 )
 
 // A service reloads its jobs with Remove and Add, more often than a report or an attempt takes.
@@ -66,7 +68,7 @@ func TestTickIsReportedAfterAReloadBeforeTheFirstScan(t *testing.T) {
 
 func TestRemoveEndsABackoff(t *testing.T) {
 	withRetryFixture(t, func(f *retryFixture) {
-		a := f.join("a", failWithDiskFull, WithRetry(1, time.Minute))
+		a := f.join("a", fails, WithRetry(1, time.Minute))
 		f.sleepUntil(15 * second)
 		if err := a.Remove("job"); err != nil {
 			t.Fatal(err)
@@ -92,4 +94,68 @@ func TestRunOfARemovedJobDoesNotCountForItsSuccessor(t *testing.T) {
 			t.Errorf("got old %v, new %v, in Jobs %v; want only old to run", oldRuns, newRuns, listed)
 		}
 	})
+}
+
+func TestAddRunsATickThatFellBetweenRemoveAndAdd(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		r := f.deploy("a", everyMinute(), 0)
+		for minute := range time.Duration(3) {
+			f.sleepUntil((minute+1)*time.Minute - time.Second)
+			if err := r.Remove("job"); err != nil {
+				f.Fatal(err)
+			}
+			time.Sleep(2 * time.Second)
+			r.job("job", everyMinute(), 0)
+		}
+		time.Sleep(50 * time.Second)
+		f.wantRunsAfter(0, time.Minute, 2*time.Minute, 3*time.Minute)
+		f.wantReports()
+	})
+}
+
+func TestAddRunsATickSinceStartOnlyOfAKnownJob(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		old := f.deploy("old", everyMinute(), 0)
+		f.sleepUntil(50 * time.Second)
+		old.stop()
+		r := f.replica("new", 0)
+		r.Start()
+		defer r.stop()
+		f.sleepUntil(65 * time.Second)
+		r.job("job", everyMinute(), 0)
+		r.job("unknown", everyMinute(), 0)
+		time.Sleep(50 * time.Second)
+		f.wantRunsAfter(0, time.Minute)
+		f.wantReports()
+	})
+}
+
+func TestChangedOptionsCauseNoFalseReport(t *testing.T) {
+	t.Parallel()
+	long.Test(t)
+	options := map[string][]JobOption{
+		"default":      nil,
+		"OverlapAllow": {WithOverlap(OverlapAllow)},
+		"attempts":     {WithAttempts(3)},
+		"catch-up":     {WithCatchUp(3, time.Hour)},
+		"no history":   {WithHistory(0)},
+		"long Grace":   {WithGrace(time.Hour)},
+	}
+	for from := range options {
+		for to := range options {
+			t.Run(from+" to "+to, func(t *testing.T) {
+				withFleet(t, func(f *fleet) {
+					old := f.deploy("old", everyMinute(), 10*time.Minute+10*time.Second, options[from]...)
+					f.sleepUntil(90 * time.Second)
+					f.deploy("new", everyMinute(), time.Second, options[to]...)
+					if err := old.Remove("job"); err != nil { // its run continues
+						f.Fatal(err)
+					}
+					time.Sleep(15 * time.Minute)
+					f.check()
+					f.wantReports()
+				})
+			})
+		}
+	}
 }

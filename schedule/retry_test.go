@@ -79,12 +79,10 @@ func (f *retryFixture) wantEnd(fate Fate, text string) TickEvent {
 	return ended[0]
 }
 
-func failWithDiskFull(context.Context, Tick) error { return errDiskFull }
-
 func TestRetryBackoffDoublesUpToAnHour(t *testing.T) {
 	withRetryFixture(t, func(f *retryFixture) {
 		// Without a run lock there are no renewals, so the hours pass quickly.
-		f.join("a", failWithDiskFull, WithRetry(3, 20*time.Minute), WithOverlap(OverlapAllow))
+		f.join("a", fails, WithRetry(3, 20*time.Minute), WithOverlap(OverlapAllow))
 		time.Sleep(121 * time.Minute)
 		f.wantCalls("1.0", "1.1", "1.2", "1.3")
 		for i, want := range []time.Duration{20 * time.Minute, 40 * time.Minute, time.Hour} {
@@ -188,7 +186,7 @@ func TestTimeoutContextChecksTheRunLock(t *testing.T) {
 
 func TestShutdownInBackoffFailsTheRun(t *testing.T) {
 	withRetryFixture(t, func(f *retryFixture) {
-		a := f.join("a", failWithDiskFull, WithRetry(1, time.Hour))
+		a := f.join("a", fails, WithRetry(1, time.Hour))
 		f.sleepUntil(15 * second)
 		a.stop()
 		f.wantCalls("1.0")
@@ -198,9 +196,9 @@ func TestShutdownInBackoffFailsTheRun(t *testing.T) {
 
 func TestShutdownInBackoffInterruptsTheAttempt(t *testing.T) {
 	withRetryFixture(t, func(f *retryFixture) {
-		a := f.join("a", failWithDiskFull, WithRetry(1, time.Hour), WithAttempts(2))
+		a := f.join("a", fails, WithRetry(1, time.Hour), WithAttempts(2))
 		f.sleepUntil(15 * second)
-		f.join("b", failWithDiskFull, WithRetry(1, second), WithAttempts(2))
+		f.join("b", fails, WithRetry(1, second), WithAttempts(2))
 		a.stop()
 		time.Sleep(attemptWithin)
 		f.wantCalls("1.0", "2.0", "2.1")
@@ -209,7 +207,7 @@ func TestShutdownInBackoffInterruptsTheAttempt(t *testing.T) {
 
 func TestCancelEndsABackoffButPauseDoesNot(t *testing.T) {
 	withRetryFixture(t, func(f *retryFixture) {
-		a := f.join("a", failWithDiskFull, WithRetry(5, 10*second), WithAttempts(2))
+		a := f.join("a", fails, WithRetry(5, 10*second), WithAttempts(2))
 		f.sleepUntil(15 * second)
 		if err := Pause(f.Context(), a.client, "job", ""); err != nil {
 			f.Fatal(err)
@@ -231,7 +229,7 @@ func TestCancelEndsABackoffButPauseDoesNot(t *testing.T) {
 
 func TestNoRetryWithoutTheRunLock(t *testing.T) {
 	withRetryFixture(t, func(f *retryFixture) {
-		a := f.join("a", failWithDiskFull, WithRetry(1, time.Minute))
+		a := f.join("a", fails, WithRetry(1, time.Minute))
 		f.sleepUntil(15 * second)
 		a.cut()
 		f.sleepUntil(40 * second)
@@ -250,7 +248,7 @@ func TestAddRejectsBadTimeoutOrRetry(t *testing.T) {
 		defer r.stop()
 		for i, opt := range []JobOption{WithTimeout(0), WithTimeout(-1), WithRetry(-1, second),
 			WithRetry(101, second), WithRetry(1, 0), WithRetry(1, time.Hour+1)} {
-			_, err := r.Add("job", everyHour(), failWithDiskFull, opt)
+			_, err := r.Add("job", everyHour(), fails, opt)
 			if !errors.Is(err, redlock.ErrInvalid) {
 				t.Errorf("option %d: got %v, want ErrInvalid", i, err)
 			}

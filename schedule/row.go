@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/schedule/internal/operate"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
@@ -83,4 +85,13 @@ func (j *job) untilMoved(ctx context.Context, tick Tick) (context.Context, conte
 func (r *row) update(run func(context.Context, Tick) error) {
 	r.newest.Load().run.Store(&run)
 	r.unseen.Store(false)
+}
+
+// refusesBulkRerun reports whether req belongs to a rerun of many ticks, and is for a time from
+// which the row has moved without the sender's knowledge. If only the spread has changed, the
+// sender asks again once it has read the new schedule.
+func (j *job) refusesBulkRerun(req script.Control) bool {
+	return req.Kind == script.ControlRerun && req.Reason != "" &&
+		req.Reason != operate.BulkReason(j.ticks.Recorder.Description()) &&
+		!j.spec.Has(time.UnixMilli(req.At))
 }

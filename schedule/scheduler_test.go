@@ -3,6 +3,7 @@ package schedule
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"reflect"
 	"runtime"
 	"slices"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
 
 func TestEachTickRunsOnce(t *testing.T) {
@@ -328,4 +330,25 @@ func TestJobsListsJobsAndNextTicks(t *testing.T) {
 		want, want[0].Next = want[:2], time.Time{}
 		check("after Remove and Shutdown")
 	})
+}
+
+func TestNewWarnsOfAMaxTTLAboveGrace(t *testing.T) {
+	t.Parallel()
+	for maxTTL, want := range map[time.Duration]bool{30 * time.Second: false, time.Hour: true} {
+		client, err := redlocktest.Start(t, 1).Client(redlock.Config{MaxTTL: maxTTL})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var log strings.Builder
+		s, err := New(client, WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := s.Shutdown(t.Context()); err != nil {
+			t.Error(err)
+		}
+		if got := strings.Contains(log.String(), "WithMaxHold"); got != want {
+			t.Errorf("MaxTTL %v: got log %q, want a warning: %v", maxTTL, log.String(), want)
+		}
+	}
 }

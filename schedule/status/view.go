@@ -40,8 +40,8 @@ func (v view) layout(heading string, alarm bool) layout {
 	outage := !v.nodes.HasQuorum() && !v.starting
 	f := layout{Title: excerpt(v.title), Heading: heading, Alarm: alarm || outage || len(v.unsafe) > 0,
 		Replica: safetext.Text(v.replica.Identity), Now: v.now, Nodes: v.nodes,
-		Unsafe:  v.unsafeLists(),
-		ListURL: v.listURL(), PollMillis: statuscache.HistoryTTL(len(v.jobs)).Milliseconds() / 2}
+		Unsafe: v.unsafeLists(), ListURL: v.listURL(),
+		PollMillis: statuscache.HistoryTTL(len(v.jobs)).Milliseconds() / 2}
 	if v.inactive != "" {
 		f.Notices = append(f.Notices, "This replica runs no ticks: "+v.inactive+".")
 	}

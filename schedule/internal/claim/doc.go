@@ -41,4 +41,6 @@
 // package recovery checks the pause. Manual runs and reruns ignore it.
 //
 // docs/protocol.md describes the messages, and docs/design.md explains why they are safe.
+//
+// Of the scheduler's packages, this one may import backend, control, roster, slots and spec.
 package claim

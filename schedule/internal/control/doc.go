@@ -29,4 +29,6 @@
 // it is newer. That is the case when the nodes have lost their data and are not yet repaired.
 //
 // The operator's side is package operate. docs/protocol.md describes the stored records.
+//
+// Of the scheduler's packages, this one may import only backend.
 package control

@@ -7,4 +7,6 @@
 //   - Options are opaque functions. [CheckOptions] rejects those that would change the ticks.
 //   - A locker does not learn which scheduled time a run is for. [FindDue] works it out.
 //   - gocron follows one machine's clock. [Clock] makes it follow the clocks of the Redis nodes.
+//
+// Of the scheduler's packages, this one may import backend and validate.
 package gocronx

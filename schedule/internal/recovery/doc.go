@@ -49,4 +49,7 @@
 //
 // This package decides; package claim takes the locks and commits. A Job reaches its Scheduler or
 // Locker only through [Host]. Ticks that are due now do not pass through this package.
+//
+// Of the scheduler's packages, this one may import backend, claim, control, gocronx, roster, slots
+// and spec.
 package recovery

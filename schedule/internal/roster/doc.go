@@ -14,4 +14,6 @@
 //
 // A replica without peers ranks first. So does one that is not on the roster: a Locker, a Scheduler
 // with gocron's limit of concurrent jobs, or an earlier release. See decision 25 in docs/design.md.
+//
+// Of the scheduler's packages, this one may import only backend.
 package roster

@@ -13,4 +13,6 @@
 //
 // The package does not know what a row contains. Package schedule turns rows into jobs, and package
 // recovery decides which of their past ticks count.
+//
+// Of the scheduler's packages, this one may import backend, claim and validate.
 package source

@@ -14,4 +14,6 @@
 // gocron follows the calendar through [Spec.GocronJob]. The scan for missed ticks reads the same
 // calendar through [Spec.PastTimes]. [Spec.Description] is the text by which the nodes recognize a
 // schedule. The package reads no clock and sends nothing to the nodes.
+//
+// Of the scheduler's packages, this one may import gocronx, ticktime and validate.
 package spec

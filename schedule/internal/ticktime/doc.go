@@ -6,4 +6,6 @@
 // in UTC, and one in each of the job's zones, which the nodes store in the form of [EncodeZones].
 //
 // The package reads no clock and sends nothing to the nodes.
+//
+// This package imports no other package of the scheduler.
 package ticktime

@@ -1,7 +1,3 @@
-// Package command answers one question: what does an action of the status page do?
-//
-// It reads a [Command] from a form and executes it through package schedule. Package status
-// authorizes the visitor first, and renders the result.
 package command
 
 import (

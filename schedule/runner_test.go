@@ -53,3 +53,42 @@ func TestUnusedGrantIsReleased(t *testing.T) {
 		r.stop()
 	})
 }
+
+func TestShutdownWaitsForTheResultOfARunWithoutALock(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		a := f.deploy("a", everyMinute(), 10*second, WithOverlap(OverlapAllow))
+		f.sleepUntil(65 * second)
+		a.stop()
+		a.cut()
+		f.operator().wantFate(FateDone, time.Minute)
+	})
+}
+
+func TestRunWithoutALockOrReplicaIsClosed(t *testing.T) {
+	t.Parallel()
+	timeouts := map[string]time.Duration{"Cancel": 24 * time.Hour, "timeout": 4 * time.Minute}
+	for name, timeout := range timeouts {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				op, when := f.operator(), gocron.CronJob("1 * * * *", false)
+				opts := []JobOption{WithOverlap(OverlapAllow), WithTimeout(timeout)}
+				a := f.deploy("a", when, time.Hour, opts...)
+				f.sleepUntil(70 * second)
+				a.crash()
+				f.deploy("b", when, 0, opts...)
+				f.deploy("c", when, 0, opts...)
+				f.sleepUntil(5 * time.Minute)
+				if f.wantReports(); name == "Cancel" {
+					op.cancel()
+				}
+				time.Sleep(time.Minute)
+				f.wantReports("1+0 lost")
+				_, err := Rerun(f.Context(), op.c, "job", f.at(time.Minute))
+				op.must(err)
+				time.Sleep(10 * time.Minute)
+				op.wantFate(FateDone, time.Minute)
+				f.wantReports("1+0 lost")
+			})
+		})
+	}
+}
