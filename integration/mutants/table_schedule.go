@@ -24,7 +24,7 @@ var scheduleMutants = []Mutant{
 		Name:    "attempts: the run result is not confirmed",
 		Rule:    "the run lock is held until a majority has the run result (L4 in docs/design.md)",
 		File:    "schedule/internal/claim/grant.go",
-		Old:     "if !Sleep(ctx, confirmInterval) {",
+		Old:     "if !clock.Sleep(ctx, confirmInterval) {",
 		New:     "if ctx != nil {",
 		Package: "./schedule",
 		Run:     "^(TestShutdownWaitsForResultWrite)$",

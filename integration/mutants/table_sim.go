@@ -5,7 +5,7 @@ var simMutants = []Mutant{
 	{
 		Name:    "actions know only stored jobs, simulated operator",
 		Rule:    "no action refuses a live job as unknown",
-		File:    "schedule/action.go",
+		File:    "schedule/internal/operate/action.go",
 		Old:     "err = a.askReplicas(ctx)",
 		New:     "err = ErrUnknownJob",
 		Package: "./schedule/internal/ticksim",
