@@ -45,12 +45,14 @@ type service struct {
 	operator *redlock.Client
 	store    atomic.Pointer[checkpointtest.Store]
 	replicas []*schedule.Scheduler
+	clients  []*redlock.Client // of the replicas that start has started
 
 	// Tests set these before the first replica starts.
 	pool    chan struct{} // the connections; nil: no limit
 	hook    func(ctx context.Context, job string, advance func() error) error
 	options []schedule.Option
 	slowBy  time.Duration // of each Load
+	ttl     time.Duration // 0: the default
 
 	loads, lookups, transactions atomic.Int64
 
@@ -82,7 +84,7 @@ func (s *service) must(err error) {
 
 func (s *service) client() *redlock.Client {
 	c, err := s.nodes.Client(redlock.Config{Identity: fmt.Sprint("web-", len(s.replicas)),
-		Logger: slog.New(slog.NewTextHandler(s, nil))})
+		TTL: s.ttl, Logger: slog.New(slog.NewTextHandler(s, nil))})
 	s.must(err)
 	return c
 }
@@ -90,7 +92,8 @@ func (s *service) client() *redlock.Client {
 // start starts n replicas, and returns the last.
 func (s *service) start(n int) *schedule.Scheduler {
 	for range n {
-		r, err := schedule.New(s.client(), append(s.options, schedule.WithCheckpoints(s),
+		c := s.client()
+		r, err := schedule.New(c, append(s.options, schedule.WithCheckpoints(s),
 			schedule.WithSource(s.source, time.Hour))...)
 		s.must(err)
 		for _, j := range s.added {
@@ -98,7 +101,7 @@ func (s *service) start(n int) *schedule.Scheduler {
 			s.must(err)
 		}
 		r.Start()
-		s.replicas = append(s.replicas, r)
+		s.replicas, s.clients = append(s.replicas, r), append(s.clients, c)
 	}
 	return s.replicas[len(s.replicas)-1]
 }

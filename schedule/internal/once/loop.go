@@ -1,6 +1,7 @@
 package once
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 const (
 	// minPoll and maxPoll bound the time between two looks at an owed tick.
 	minPoll, maxPoll = 5 * time.Second, time.Minute
+	// lookStep rounds up the times of nextLook, so that jobs share them.
+	lookStep = 100 * time.Millisecond
 	// retireDelay is how long a job stays after its last tick.
 	retireDelay = time.Hour
 	// sincePoll is the longest sleep of a row that awaits its Since.
@@ -83,7 +86,7 @@ func (l *loop) step(ctx context.Context) time.Time {
 	case l.inStep && hasCommitted(seen):
 		return l.follow(t.At)
 	case seen.LockTTL > 0, isNew && seen.Owner != "" && seen.Outcome == "":
-		return l.nextPoll()
+		return l.nextLook(seen.LockTTL)
 	}
 	return l.try(ctx, t)
 }
@@ -227,6 +230,16 @@ func (l *loop) nextPoll() time.Time {
 		next = earlier(next, l.plan().nextDue(now))
 	}
 	return next
+}
+
+// nextLook is nextPoll for a tick that has met a lock or a quarantine. A watcher also looks when that
+// would end, because the lock's holder may have died. left is the time until then, or 0 if unknown.
+func (l *loop) nextLook(left time.Duration) time.Time {
+	if !l.config.Claimer.Rank.Watches() {
+		return l.nextPoll()
+	}
+	end := l.now().Add(cmp.Or(left, l.driver.config.Access.TTL))
+	return earlier(l.nextPoll(), end.Truncate(lookStep).Add(lookStep))
 }
 
 func (l *loop) tick(p plan, at time.Time) claim.Tick {

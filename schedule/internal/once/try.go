@@ -9,6 +9,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/slots"
 )
@@ -30,11 +31,13 @@ func (l *loop) try(ctx context.Context, t claim.Tick) time.Time {
 	runs := read.Runs()
 	last := runs.Find(t.At)
 	holder, _ := read.RunLockHolder(0)
-	switch {
+	switch left := l.runLockLeft(read, last); {
 	case l.inStep && last.HasCheckpoint && last.Status == ledger.StatusDone:
 		return l.follow(t.At)
-	case holder != "", last.Status == ledger.StatusRunning:
-		return l.nextPoll()
+	case holder != "":
+		return l.nextLook(read.RunLockTTL(holder))
+	case last.Status == ledger.StatusRunning && left > 0:
+		return l.nextLook(left)
 	}
 	c, _ := l.checkpoint()
 	l.inStep = l.inStep && runs.NoneAfter(c.Done, t.At) && l.driver.loads.failure.Load() == nil
@@ -64,25 +67,37 @@ func (l *loop) try(ctx context.Context, t claim.Tick) time.Time {
 	return l.run(ctx, t, runs, held[len(held)-1])
 }
 
+// runLockLeft returns how long a run's lock can last without a renewal. A read may miss the lock of
+// a recent claim, so a claim counts as a lock for the TTL. Its token is the time of the claim.
+func (l *loop) runLockLeft(read ledger.Snapshot, run ledger.Run) time.Duration {
+	expires := time.UnixMicro(int64(run.Token)).Add(l.driver.config.Access.TTL)
+	return max(read.RunLockTTL(run.Replica), expires.Sub(l.now()))
+}
+
 // countAttempt takes over the backoff and the error of an attempt that the nodes show.
 func (l *loop) countAttempt(last ledger.Run) {
 	if last.Began.IsZero() || last.Status == ledger.StatusDone || last.Token == l.attempts.token {
 		return
 	}
-	if last.Status != ledger.StatusFailed && last.Attempt > 1 {
+	interrupted := last.Status != ledger.StatusFailed
+	if interrupted && last.Attempt > 1 {
 		last.Took = l.config.Timeout // it may have run until now, and have killed its replica
 	}
 	ended := earlier(last.Began.Add(last.Took), l.now())
-	l.addAttempt(last.Attempt, last.Token, ended)
+	counted := l.attempts.after(last.Attempt, last.Token, ended)
+	if interrupted && counted.count == 1 {
+		counted.retryAt = ended // one crash or deploy says nothing about the tick
+	}
+	l.setAttempts(counted)
 	l.noteProblem(last.At, ledger.OwedByRun,
 		cmp.Or(last.Err, "the run on "+last.Replica+" was interrupted"))
 }
 
-func (l *loop) addAttempt(number int, token uint64, ended time.Time) {
-	l.attempts = l.attempts.after(number, token, ended)
+func (l *loop) setAttempts(a attempts) {
+	l.attempts = a
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.tried = l.attempts
+	l.tried = a
 }
 
 // run claims a tick, and blocks until its run has ended or ctx ends.
@@ -107,10 +122,14 @@ func (l *loop) run(
 	if errors.Is(err, claim.ErrOutdated) {
 		return atOnce
 	}
+	if errors.Is(err, claim.ErrTickTaken) {
+		return l.nextLook(0)
+	}
 	if err != nil {
-		if !errors.Is(err, claim.ErrTickTaken) {
-			l.inStep = false
-			l.noteProblem(t.At, cause, err.Error())
+		l.inStep = false
+		l.noteProblem(t.At, cause, err.Error())
+		if round, ok := errors.AsType[*redlock.RoundError](err); ok && round.Remaining > 0 {
+			return l.nextLook(round.Remaining)
 		}
 		return l.nextPoll()
 	}
@@ -130,7 +149,7 @@ func (l *loop) run(
 		return atOnce
 	}
 	l.inStep = false
-	l.addAttempt(attempt, token, l.now())
+	l.setAttempts(l.attempts.after(attempt, token, l.now()))
 	l.noteProblem(t.At, ledger.OwedByRun, err.Error())
 	return atOnce
 }

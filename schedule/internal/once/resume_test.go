@@ -1,0 +1,111 @@
+package once_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// resumeSlack is the time that a replica may take to notice that it can claim a tick.
+const resumeSlack = 300 * time.Millisecond
+
+// forEachTTL runs a test with three replicas and a job whose runs of 10 minutes start every 20.
+func forEachTTL(t *testing.T, name string, test func(*service)) {
+	for _, ttl := range []time.Duration{redlock.DefaultTTL, 2 * time.Second} {
+		t.Run(fmt.Sprint(name, "/ttl=", ttl), func(t *testing.T) {
+			inBubble(t, func(s *service) {
+				s.must(s.operator.Close())
+				s.ttl = ttl
+				s.operator = s.client()
+				s.define(s.added, "bill", every(20), takes(10*time.Minute, nil))
+				s.start(3)
+				test(s)
+			})
+		})
+	}
+}
+
+// runner returns the index of the replica that runs the tick of "bill" at minute 20.
+func (s *service) runner() (i int) {
+	s.Helper()
+	record, err := schedule.Why(s.Context(), s.operator, "bill", minute(20))
+	s.must(err)
+	_, err = fmt.Sscanf(record.Replica, "web-%d", &i)
+	s.must(err)
+	return i
+}
+
+// wantCallsAfter waits, and checks how often "bill" has been called by then.
+func (s *service) wantCallsAfter(wait time.Duration, want int) {
+	s.Helper()
+	time.Sleep(wait)
+	if got := len(s.callsOf("bill")); got != want {
+		s.Fatalf("got %d calls after %v, want %d:\n%s", got, wait, want, &s.log)
+	}
+}
+
+func (s *service) cutOffRunner() { s.nodes.Node(0).Cut(s.clients[s.runner()]) }
+
+func (s *service) shutDownRunner() {
+	ctx, cancel := context.WithCancel(s.Context())
+	cancel()
+	_ = s.replicas[s.runner()].Shutdown(ctx)
+}
+
+func TestInterruptedRunResumesWithinTheTTL(t *testing.T) {
+	t.Parallel()
+	for name, interrupt := range map[string]func(*service){
+		"cut off": (*service).cutOffRunner, "shut down": (*service).shutDownRunner,
+	} {
+		for _, after := range []time.Duration{50 * time.Millisecond, time.Second, 500 * time.Second} {
+			forEachTTL(t, fmt.Sprint(name, " after ", after), func(s *service) {
+				until(20)
+				s.wantCallsAfter(after, 1)
+				interrupt(s)
+				s.wantCallsAfter(s.ttl+resumeSlack, 2)
+				until(39)
+				s.wantCommits("bill", 20)
+			})
+		}
+	}
+}
+
+func TestOwedTickStartsWhenTheQuarantineEnds(t *testing.T) {
+	t.Parallel()
+	for _, before := range []time.Duration{200 * time.Millisecond, 1500 * time.Millisecond} {
+		forEachTTL(t, fmt.Sprint("restart ", before, " before the tick"), func(s *service) {
+			time.Sleep(time.Until(minute(20).Add(-before)))
+			s.nodes.Node(0).Stop()
+			s.nodes.Node(0).StartEmpty()
+			s.wantCallsAfter(s.ttl-resumeSlack, 0)
+			s.wantCallsAfter(2*resumeSlack, 1)
+		})
+	}
+}
+
+func TestFailedRunGetsABackoffDespiteAShortTTL(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.ttl = 2 * time.Second
+		s.define(s.added, "bill", every(20), takes(0, errBroken))
+		s.start(3)
+		until(20)
+		s.wantCallsAfter(4900*time.Millisecond, 1)
+		s.wantCallsAfter(resumeSlack, 2)
+	})
+}
+
+func TestWatchersOfAHealthyRunLoadNoCheckpoint(t *testing.T) {
+	t.Parallel()
+	forEachTTL(t, "long run", func(s *service) {
+		until(20.5)
+		before := s.loads.Load()
+		until(29.5)
+		if got := s.loads.Load() - before; got > 0 {
+			s.Errorf("got %d loads during the run, want none", got)
+		}
+	})
+}
