@@ -31,6 +31,15 @@ func (l *logBuffer) Write(p []byte) (int, error) {
 	return l.text.Write(p)
 }
 
+func (l *logBuffer) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
+// option makes a Scheduler log to l, from level Info on.
+func (l *logBuffer) option() Option { return WithLogger(slog.New(slog.NewTextHandler(l, nil))) }
+
 // lines returns the lines that contain the given text, oldest first.
 func (l *logBuffer) lines(with string) (found []string) {
 	l.mu.Lock()

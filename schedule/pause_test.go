@@ -331,7 +331,7 @@ func TestPauseWarnsIfItIsOnNoDisk(t *testing.T) {
 	t.Parallel()
 	for appendOnly, warns := range map[string]bool{"no": true, "yes": false} {
 		server := redisproc.ForTest(t, 1, redisproc.WithConfig("appendonly "+appendOnly))[0]
-		cfg, log := realclient.Config("", time.Minute, server.Addr()), new(controlLog)
+		cfg, log := realclient.Config("", time.Minute, server.Addr()), new(logBuffer)
 		cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
 		c := realclient.Connect(t, cfg)
 		s, err := New(c)
