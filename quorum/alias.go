@@ -8,6 +8,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
+	"github.com/quorumlock/quorumlock/quorum/internal/guard"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -231,10 +232,10 @@ func DecideAttempt(reads []LateRead, ours func(owner string) bool) NextAttempt {
 	return ledger.DecideAttempt(reads, ours)
 }
 
-// The configuration and the state of nodes. Package quorum/internal/member documents them.
+// The configuration and the state of nodes. Package quorum/internal/guard documents them.
 type (
-	Settings   = member.Settings
-	NodeReport = member.NodeReport
+	Settings   = guard.Settings
+	NodeReport = guard.NodeReport
 )
 
 // A NodeErr is the reason why a node did not vote or answer. Its fields are Node, the node's index,
@@ -247,7 +248,7 @@ type NodeErr = member.NodeErr
 //   - Stepped: the node's clock was stepped; otherwise the node is new, restarted or flushed
 //   - Larger: the MaxTTL of another client, if that lengthens the quarantine
 //   - Own: with Larger, this client's MaxTTL, or 0 for a read-only client
-type WaitError = member.WaitError
+type WaitError = guard.WaitError
 
 // MaxBatch is the largest number of requests that are sent to a node at once.
 const MaxBatch = member.MaxBatch

@@ -14,7 +14,9 @@
 //	  |    |    |
 //	  |    |    vote    decides what the answers amount to; no I/O
 //	  |    command      builds the keys and arguments of each script
-//	  member            one per node: batches, deadlines, circuit breaker, restart guard
+//	  member            one per node: batches, deadlines, circuit breaker
+//	    |
+//	  guard             one per node: voids the votes of a node that may have lost its data
 //	    |
 //	  Node              go-redis, or an in-memory fake
 //

@@ -102,7 +102,7 @@ func (w *ListWatch) run() {
 	w.due = time.Time{}
 	w.mu.Unlock()
 	w.engine.group.AwaitHealthChecks(listSoon)
-	if !w.engine.isStopped() && !w.engine.onlyMiniredis() && !w.confirm() {
+	if !w.engine.isStopped() && !w.engine.onlyTestServers() && !w.confirm() {
 		w.Check(context.Background())
 	}
 }

@@ -113,7 +113,7 @@ func (sub *Subscription) Freed() <-chan string { return sub.freed }
 func (sub *Subscription) Leave(last Outcome) {
 	e := sub.all.engine
 	nodes := e.healthyNodes() &^ e.Joining() &^ last.Voters // a grant has removed the entry
-	if nodes == 0 || e.onlyMiniredis() {
+	if nodes == 0 || e.onlyTestServers() {
 		return
 	}
 	waiter := command.Waiter{Channel: sub.channel, Since: sub.since}
@@ -286,7 +286,7 @@ func (s *subscriptions) remove(sub *Subscription) {
 	sub.stopTimer()
 	switch {
 	case s.open[sub.name] != sub || s.closed:
-	case s.engine.onlyMiniredis():
+	case s.engine.onlyTestServers():
 		s.end(sub)
 	default:
 		sub.expiry = time.AfterFunc(linger, func() { s.expire(sub) })

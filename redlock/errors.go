@@ -282,5 +282,8 @@ func explain(err error) error {
 			break
 		}
 	}
+	if code == "MOVED" || code == "CROSSSLOT" {
+		err = redisnode.Mark(err, redisnode.ErrNeedsHashTag)
+	}
 	return safetext.Error(err)
 }

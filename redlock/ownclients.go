@@ -107,8 +107,8 @@ func describeDuplicateEntry(a, b redis.UniversalClient) string {
 	return ""
 }
 
-// possibleMiniredis returns the user's clients that use Sentinel or a loopback address.
-func (cfg *Config) possibleMiniredis() (nodes vote.Set) {
+// possibleTestServers returns the user's clients that use Sentinel or a loopback address.
+func (cfg *Config) possibleTestServers() (nodes vote.Set) {
 	for i, client := range cfg.Clients {
 		if addr := client.Options().Addr; addr == sentinelAddr || isLoopback(addr) {
 			nodes |= 1 << i
@@ -150,8 +150,7 @@ func (c *Client) explainClosedClients(e *RoundError, errs []quorum.NodeErr) {
 	}
 	var fields []string
 	for _, failed := range errs {
-		// A failed search for a cluster's primary keeps only the text of its cause.
-		if !strings.Contains(failed.Err.Error(), redis.ErrClosed.Error()) {
+		if !errors.Is(failed.Err, redis.ErrClosed) {
 			continue
 		}
 		if client, field := c.cfg.ownClient(failed.Node); c.confirmClosed(client) {

@@ -63,7 +63,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: a migration starts no quarantine",
 		Rule:    "ASK and TRYAGAIN restart the quarantine of the source",
-		File:    "quorum/internal/member/guard.go",
+		File:    "quorum/internal/guard/guard.go",
 		Old:     "\treturn g.checkMigration(ctx, batch)\n",
 		New:     "\treturn nil\n",
 		Package: "./redlock",
@@ -72,7 +72,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: an admission names no server",
 		Rule:    "an admission goes only to the server whose INFO it quotes",
-		File:    "quorum/internal/member/admission.go",
+		File:    "quorum/internal/guard/admission.go",
 		Old:     " OnlyAt: info.server,",
 		New:     "",
 		Package: "./redlock",
@@ -90,7 +90,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: the successor vouches for the old primary",
 		Rule:    "an admission of another dataset does not make a vote count",
-		File:    "quorum/internal/member/guard.go",
+		File:    "quorum/internal/guard/guard.go",
 		Old:     "id != \"\" && id != g.lastID && !g.off",
 		New:     "id == \"never\"",
 		Package: "./redlock",
@@ -99,7 +99,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: removed replicas count forever",
 		Rule:    "the number of servers is lowered when the cluster lists no more",
-		File:    "quorum/internal/member/admission.go",
+		File:    "quorum/internal/guard/admission.go",
 		Old:     "sentMode = modeLower",
 		New:     "sentMode = modeNormal",
 		Package: "./redlock",
@@ -108,7 +108,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: only a health check lowers the count",
 		Rule:    "the number of servers is lowered before the primary stops voting",
-		File:    "quorum/internal/member/replicaset.go",
+		File:    "quorum/internal/guard/replicaset.go",
 		Old:     "<= g.replicas.servers && g.mayCheckMembers()",
 		New:     "<= g.replicas.servers && false",
 		Package: "./redlock",
@@ -117,7 +117,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: a replica that is down stops counting",
 		Rule:    "a replica counts while the cluster lists it",
-		File:    "quorum/internal/member/replicaset.go",
+		File:    "quorum/internal/guard/replicaset.go",
 		Old:     " && members.Replicas <= state.Replicas",
 		New:     "",
 		Package: "./redlock",
@@ -126,7 +126,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: malformed CLUSTER NODES lists no replica",
 		Rule:    "a malformed reply to CLUSTER NODES lowers nothing",
-		File:    "quorum/internal/member/replicaset.go",
+		File:    "quorum/internal/guard/replicaset.go",
 		Old:     "allConnected = ok &&",
 		New:     "allConnected = (ok || true) &&",
 		Package: "./redlock",
@@ -144,7 +144,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: a replaced primary is ignored",
 		Rule:    "another dataset's number stays while a primary has no slots",
-		File:    "quorum/internal/member/replicaset.go",
+		File:    "quorum/internal/guard/replicaset.go",
 		Old:     "|| !members.SlotlessPrimary",
 		New:     "|| true",
 		Package: "./redlock",
@@ -153,7 +153,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: a replica is remembered",
 		Rule:    "a server that was a replica is asked again",
-		File:    "quorum/internal/member/admission.go",
+		File:    "quorum/internal/guard/admission.go",
 		Old:     "if !force && g.info.isCurrent() {",
 		New:     "if s := g.info.cached(); !force && s.refusal != nil {\nreturn info, s.refusal, nil\n} else if !force && g.info.isCurrent() {",
 		Package: "./redlock",

@@ -68,16 +68,16 @@ var memberMutants = []Mutant{
 	{
 		Name:    "a node's timeout wraps the context error",
 		Rule:    "a node's timeout never looks like the end of the caller's context",
-		File:    "quorum/internal/member/link.go",
-		Old:     "return fmt.Errorf(\"%w (%v)\", errNodeTimeout, err)",
-		New:     "return fmt.Errorf(\"%w (%w)\", errNodeTimeout, err)",
-		Package: "./quorum/internal/member",
+		File:    "internal/redisnode/errors.go",
+		Old:     "return fmt.Errorf(\"%w (%w)\", ErrTimeout, opaqueError{err})",
+		New:     "return fmt.Errorf(\"%w (%w)\", ErrTimeout, err)",
+		Package: "./internal/redisnode",
 		Run:     "^TestNodeTimeoutDoesNotMatchContextErrors$",
 	},
 	{
 		Name:    "a client's panic is not recovered",
 		Rule:    "a panic in a node's client does not end the process",
-		File:    "quorum/internal/member/link.go",
+		File:    "quorum/internal/guard/link.go",
 		Old:     "if p := recover(); p != nil {",
 		New:     "if p := any(nil); p != nil {",
 		Package: "./quorum",
@@ -104,7 +104,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "an operator's admission is not read",
 		Rule:    "a node whose replica was removed votes once an operator admits it",
-		File:    "quorum/internal/member/admission.go",
+		File:    "quorum/internal/guard/admission.go",
 		Old:     "batch.Record = g.nodeKey",
 		New:     "_ = g",
 		Package: "./quorum",
@@ -113,7 +113,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "an older dataset votes at once",
 		Rule:    "a node whose address leads back to an older dataset is quarantined",
-		File:    "quorum/internal/member/admission.go",
+		File:    "quorum/internal/guard/admission.go",
 		Old:     "mode == modeNormal && g.isOlderDataset(state.Identity, reply)",
 		New:     "false",
 		Package: "./redlock",
@@ -122,7 +122,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "the replication ID is not compared",
 		Rule:    "votes count only if the INFO after them shows the expected dataset",
-		File:    "quorum/internal/member/guard.go",
+		File:    "quorum/internal/guard/guard.go",
 		Old:     "case state.Identity != id:",
 		New:     "case false:",
 		Package: "./quorum",
@@ -131,7 +131,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "a primary votes alone",
 		Rule:    "a node votes only while a majority of its servers is connected",
-		File:    "quorum/internal/member/replicaset.go",
+		File:    "quorum/internal/guard/replicaset.go",
 		Old:     "if s.trusted || s.servers < 2 ||",
 		New:     "if true ||",
 		Package: "./redlock",
@@ -140,7 +140,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "only connected servers are counted",
 		Rule:    "a node's number of servers is the largest that it ever had",
-		File:    "quorum/internal/member/replicaset.go",
+		File:    "quorum/internal/guard/replicaset.go",
 		Old:     "s.connected = r.Replicas\n",
 		New:     "s.connected, s.servers = r.Replicas, 1+r.Replicas\n",
 		Package: "./redlock",
@@ -149,7 +149,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "a replicated key proves the lock",
 		Rule:    "on a promoted replica, a held key counts only after the quarantine",
-		File:    "quorum/internal/member/replicaset.go",
+		File:    "quorum/internal/guard/replicaset.go",
 		Old:     "left > 0 && !s.firstReplica {",
 		New:     "left > 0 && false {",
 		Package: "./redlock",
@@ -158,7 +158,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "held locks need no other server",
 		Rule:    "a lock is extended only while a majority of the node's servers is connected",
-		File:    "quorum/internal/member/replicaset.go",
+		File:    "quorum/internal/guard/replicaset.go",
 		Old:     "\treturn s.checkMajority(now)\n",
 		New:     "\treturn nil\n",
 		Package: "./redlock",
@@ -167,7 +167,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "a replica may not restart",
 		Rule:    "a primary keeps voting for 10 s without its replicas",
-		File:    "quorum/internal/member/replicaset.go",
+		File:    "quorum/internal/guard/replicaset.go",
 		Old:     "now.Since(s.lastMajority) <= replicaGrace",
 		New:     "now.Since(s.lastMajority) <= 0",
 		Package: "./redlock",
@@ -176,7 +176,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "the first replica ends held locks",
 		Rule:    "a held key counts on a dataset that no other server has a copy of",
-		File:    "quorum/internal/member/replicaset.go",
+		File:    "quorum/internal/guard/replicaset.go",
 		Old:     "left > 0 && !s.firstReplica {",
 		New:     "left > 0 {",
 		Package: "./redlock",
@@ -185,7 +185,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "a changed dataset is not admitted at once",
 		Rule:    "the quarantine of a new dataset starts with the first request",
-		File:    "quorum/internal/member/guard.go",
+		File:    "quorum/internal/guard/guard.go",
 		Old:     "if c.Guarded && c.Err == errDatasetChanged {",
 		New:     "if false {",
 		Package: "./quorum",
@@ -194,7 +194,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "an admission in the future is kept",
 		Rule:    "an admission that lies in the node's future is rewritten",
-		File:    "quorum/internal/member/guard.go",
+		File:    "quorum/internal/guard/guard.go",
 		Old:     "inFuture = inFuture || err == nil && reply.Since > reply.Time",
 		New:     "_, _ = reply, err",
 		Package: "./redlock",
@@ -203,7 +203,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "stepped clocks vote",
 		Rule:    "a node whose clock was stepped does not vote",
-		File:    "quorum/internal/member/guard.go",
+		File:    "quorum/internal/guard/guard.go",
 		Old:     "if err == nil && batch.Stepped {",
 		New:     "if false {",
 		Package: "./redlock",
@@ -212,16 +212,16 @@ var memberMutants = []Mutant{
 	{
 		Name:    "a clock step is not recorded",
 		Rule:    "a node whose clock was stepped does not vote for other clients either",
-		File:    "quorum/internal/member/clockwatch.go",
-		Old:     "m.guard.admit(ctx, modeRenew",
-		New:     "m.guard.admit(ctx, modeNormal",
+		File:    "quorum/internal/guard/clockwatch.go",
+		Old:     "g.admit(ctx, modeRenew",
+		New:     "g.admit(ctx, modeNormal",
 		Package: "./redlock",
 		Run:     "^(TestP8UnobservedClockStep)$",
 	},
 	{
 		Name:    "a local suspension is attributed to the nodes",
 		Rule:    "a step that most nodes show is attributed to the local clock",
-		File:    "quorum/internal/member/clockwatch.go",
+		File:    "quorum/internal/guard/clockwatch.go",
 		Old:     "case same >= majority:",
 		New:     "case false:",
 		Package: "./redlock",
@@ -230,7 +230,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "a step is recorded before the other nodes answer",
 		Rule:    "a machine that was suspended does not quarantine a node for other clients",
-		File:    "quorum/internal/member/clockwatch.go",
+		File:    "quorum/internal/guard/clockwatch.go",
 		Old:     "case same+silent < majority ||",
 		New:     "case silent >= 0 ||",
 		Package: "./redlock",
@@ -239,7 +239,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "every step is attributed to the local clock",
 		Rule:    "a step of a minority of the nodes is not attributed to the local clock",
-		File:    "quorum/internal/member/clockwatch.go",
+		File:    "quorum/internal/guard/clockwatch.go",
 		Old:     "case same >= majority:",
 		New:     "case same >= 1:",
 		Package: "./redlock",
@@ -248,7 +248,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "old steps are counted",
 		Rule:    "an old step of another node says nothing about a new step",
-		File:    "quorum/internal/member/clockwatch.go",
+		File:    "quorum/internal/guard/nodeclock.go",
 		Old:     "return c.left(c.now()) > 0 &&",
 		New:     "return c.step != 0 &&",
 		Package: "./redlock",
@@ -257,7 +257,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "the run ID is ignored",
 		Rule:    "two addresses of one server never have two votes",
-		File:    "quorum/internal/member/serverinfo.go",
+		File:    "quorum/internal/guard/serverinfo.go",
 		Old:     "taken && owner != node {",
 		New:     "taken && owner < 0 {",
 		Package: "./redlock",
@@ -266,7 +266,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "Cluster nodes vote",
 		Rule:    "members of a Redis Cluster do not vote, because they are not independent",
-		File:    "quorum/internal/member/serverinfo.go",
+		File:    "quorum/internal/guard/serverinfo.go",
 		Old:     "case details.Cluster && !details.FollowsSlot:",
 		New:     "case false:",
 		Package: "./redlock",
@@ -275,9 +275,9 @@ var memberMutants = []Mutant{
 	{
 		Name:    "independence is not rechecked",
 		Rule:    "a node that is back is checked again, because it may be another server",
-		File:    "quorum/internal/member/breaker.go",
-		Old:     "m.guard.forgetDataset()",
-		New:     "m.guard.forgetDataset(); m.guard.info.stale = false",
+		File:    "quorum/internal/guard/admission.go",
+		Old:     "\tg.Reconnected()\n\tg.expectedID",
+		New:     "\tg.Reconnected()\n\tg.info.stale = false\n\tg.expectedID",
 		Package: "./redlock",
 		Run:     "^(TestIndependence.*)$",
 	},
@@ -302,7 +302,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "servers: ql:node in place of ql:noinfo",
 		Rule:    "a node that refuses INFO gets no ql:node, which would stop earlier releases",
-		File:    "quorum/internal/member/link.go",
+		File:    "quorum/internal/guard/link.go",
 		Old:     "l.commands.Keys.NoInfo()",
 		New:     "l.nodeKey",
 		Package: "./redlock",
@@ -311,7 +311,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "servers: every handshake without INFO is the first",
 		Rule:    "a client that finds ql:noinfo missing starts the quarantine",
-		File:    "quorum/internal/member/noinfo.go",
+		File:    "quorum/internal/guard/noinfo.go",
 		Old:     "if first && mode == modeNormal {",
 		New:     "if mode == modeNormal {",
 		Package: "./redlock",
@@ -320,7 +320,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "servers: INFO is not retried",
 		Rule:    "a temporary error to INFO does not disable the guard",
-		File:    "quorum/internal/member/admission.go",
+		File:    "quorum/internal/guard/admission.go",
 		Old:     "|| !g.settings.Guard {",
 		New:     "|| !g.settings.Guard || g.noInfo {",
 		Package: "./redlock",
@@ -329,7 +329,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "servers: a refusal is final",
 		Rule:    "a server votes once the reason for its refusal is gone",
-		File:    "quorum/internal/member/admission.go",
+		File:    "quorum/internal/guard/admission.go",
 		Old:     "if !force && g.info.isCurrent() {",
 		New:     "if s := g.info.cached(); !force && s.refusal != nil {\nreturn info, s.refusal, nil\n} else if !force && g.info.isCurrent() {",
 		Package: "./redlock",
@@ -339,7 +339,7 @@ var memberMutants = []Mutant{
 		Name:    "servers: a dead address keeps its server",
 		Rule:    "a server that moved to another address votes there",
 		File:    "quorum/internal/member/breaker.go",
-		Old:     "m.servers.release(m.index)",
+		Old:     "m.guard.ReleaseServer()",
 		New:     "",
 		Package: "./redlock",
 		Run:     "^TestAServerThatMovedToAnotherAddressVotesThere$",
@@ -365,7 +365,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "TrustAOF ignores the settings",
 		Rule:    "TrustAOF applies only to a server that syncs each write",
-		File:    "quorum/internal/member/origin.go",
+		File:    "quorum/internal/guard/origin.go",
 		Old:     "case details.Sync == redisnode.SyncLater:",
 		New:     "case false:",
 		Package: "./redlock",
@@ -374,7 +374,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "unsynced server is trusted",
 		Rule:    "a server that was last seen not syncing is quarantined",
-		File:    "quorum/internal/member/origin.go",
+		File:    "quorum/internal/guard/origin.go",
 		Old:     " && !g.unsynced",
 		New:     "",
 		Package: "./redlock",
@@ -392,7 +392,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "replication keeps the record",
 		Rule:    "a process that has received data by replication is quarantined",
-		File:    "quorum/internal/member/origin.go",
+		File:    "quorum/internal/guard/origin.go",
 		Old:     " + \"/\" + details.Replicated",
 		New:     "",
 		Package: "./redlock",

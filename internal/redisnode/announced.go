@@ -4,10 +4,10 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
-	"strings"
 )
 
 const (
@@ -16,13 +16,16 @@ const (
 		" cluster-announce-port on each member"
 )
 
+// errAnnounced marks an error that names the announced address already.
+var errAnnounced = errors.New("failed at an announced address")
+
 // Explain adds the address of the primary to a failure of the node, if the node knows that address
 // only from the cluster. The node's name is the configured address, which may well answer.
 func (n *ClusterNode) Explain(err error) error { return n.explainAt(n.router.primary.Load(), err) }
 
 func (n *ClusterNode) explainAt(server *RedisNode, err error) error {
 	announced := server != nil && server.name == "" // only the configured address has a name
-	if !announced || strings.Contains(err.Error(), announcedNote) {
+	if !announced || errors.Is(err, errAnnounced) {
 		return err
 	}
 	if err == context.DeadlineExceeded || err == context.Canceled {
@@ -32,7 +35,8 @@ func (n *ClusterNode) explainAt(server *RedisNode, err error) error {
 	if n.reached.Load() == server || IsErrorReply(err) {
 		advice = ""
 	}
-	return fmt.Errorf("%w (at %s, %s%s)", err, AddrName(server.addr()), announcedNote, advice)
+	err = fmt.Errorf("%w (at %s, %s%s)", err, AddrName(server.addr()), announcedNote, advice)
+	return Mark(err, errAnnounced)
 }
 
 // tlsConfigFor returns the TLS settings for the server at addr. A member of a cluster may have a

@@ -1,7 +1,10 @@
 package redisnode
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
@@ -51,6 +54,17 @@ func replyCode(err error) string {
 	return ErrorCode(err.Error())
 }
 
+// HasCode reports whether err is an error reply with one of the codes.
+func HasCode(err error, codes ...string) bool { return slices.Contains(codes, replyCode(err)) }
+
+// IsUnsupported reports whether a node's error says that a command, or a section of INFO, is
+// unknown or not allowed there.
+func IsUnsupported(err error) bool {
+	text := err.Error()
+	return strings.HasPrefix(text, "NOPERM") || strings.HasPrefix(text, "ERR") ||
+		strings.HasSuffix(text, unknownSection)
+}
+
 // IsMigrating reports whether err says that the keys of a call are being moved to another member of
 // a Redis Cluster.
 func IsMigrating(err error) bool {
@@ -72,3 +86,41 @@ func (e *StaleError) Unwrap() error { return e.Err }
 // ErrTimeout reports that a node did not answer in time. It wraps no context error, because callers
 // would mistake that for their own deadline.
 var ErrTimeout = errors.New("no answer in time")
+
+// AsTimeout turns any timeout into ErrTimeout. The result does not match err, because
+// errors.Is(err, context.DeadlineExceeded) must be true only for the caller's own deadline.
+func AsTimeout(err error) error {
+	if err == nil {
+		return nil
+	}
+	var timeout interface{ Timeout() bool }
+	switch {
+	case err == context.DeadlineExceeded, err == context.Canceled:
+		return ErrTimeout // even the text would be mistaken for the caller's deadline
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled),
+		errors.As(err, &timeout) && timeout.Timeout():
+		return fmt.Errorf("%w (%w)", ErrTimeout, opaqueError{err})
+	}
+	return err
+}
+
+// An opaqueError has the text of a cause that callers must not find with errors.Is or errors.As,
+// such as a context's error or an error reply. It only shows what cannot mislead them.
+type opaqueError struct{ cause error }
+
+func (e opaqueError) Error() string { return e.cause.Error() }
+
+func (e opaqueError) Is(target error) bool {
+	return (target == redis.ErrClosed || target == errAnnounced) && errors.Is(e.cause, target)
+}
+
+// Mark returns an error that has the text of err, and matches both err and kind.
+func Mark(err, kind error) error { return &markedError{error: err, kind: kind} }
+
+type markedError struct {
+	error
+	kind error
+}
+
+func (e *markedError) Unwrap() error        { return e.error }
+func (e *markedError) Is(target error) bool { return target == e.kind }

@@ -1,9 +1,15 @@
 package redisnode
 
-import "strings"
+import (
+	"errors"
+	"strings"
+)
 
 // slotCount is the number of slots in a Redis Cluster.
 const slotCount = 16384
+
+// ErrNeedsHashTag marks the errors whose remedy is a hash tag in the key prefix.
+var ErrNeedsHashTag = errors.New("the key prefix needs a hash tag")
 
 // hashTag returns the text between the first { of prefix and the next }, or "". Redis Cluster
 // hashes only that text, unless it is empty.

@@ -11,6 +11,9 @@ import (
 // miniredis panic if it is closing.
 const defaultSection = "default"
 
+// unknownSection ends the reply of miniredis to a section of INFO. The reply has no error code.
+const unknownSection = "is not supported"
+
 // completeInfo examines the reply to INFO default. It recognizes miniredis by its error, and sends
 // a bare INFO to any other server that lacks the section. The error says that the node could not be
 // reached.
@@ -20,8 +23,8 @@ func (n *RedisNode) completeInfo(
 	switch err := info.Err(); {
 	case err == nil && strings.Contains(info.Val(), ":"): // an unknown section has no fields
 		return info, nil
-	case err != nil && err.Error() == "section (default) is not supported":
-		n.miniredis.Store(true)
+	case err != nil && err.Error() == "section (default) "+unknownSection:
+		n.testServer.Store(true)
 		return info, nil
 	}
 	switch replyCode(info.Err()) {
@@ -36,11 +39,22 @@ func (n *RedisNode) completeInfo(
 	return bare, nil
 }
 
-// IsMiniredis reports whether Describe has recognized the node's server as miniredis.
-func IsMiniredis(node Node) bool {
+// IsTestServer reports whether the node's server belongs to an application's test. Describe finds
+// that out, and knows one such server: miniredis.
+//
+// A test flushes or restarts its server and expects the next call to work. It often closes the
+// server but not the client, and its keys do not expire by the clock. So such a node gets no
+// restart guard, circuit breaker, warnings or background requests.
+func IsTestServer(node Node) bool {
 	server, _ := node.(*RedisNode)
 	if cluster, ok := node.(*ClusterNode); ok {
 		server = cluster.router.primary.Load()
 	}
-	return server != nil && server.miniredis.Load()
+	return server != nil && server.testServer.Load()
+}
+
+// IsTestServerReply reports whether err is a test server's reply to INFO replication. It also knows
+// an embedded server, which answers Describe like Redis in order to get health checks.
+func IsTestServerReply(err error) bool {
+	return err.Error() == "section (replication) "+unknownSection
 }

@@ -45,6 +45,7 @@ var layers = []string{
 	"quorum",
 	"quorum/internal/jobstore",
 	"quorum/internal/member",
+	"quorum/internal/guard",
 	"quorum/internal/command",
 	"internal/nodeplan",
 	"internal/ledger",

@@ -81,7 +81,7 @@ func (s *Store) ticks(
 		if err != nil {
 			return damagedRecord{err}
 		}
-		if j.Since == 0 && order == afterClaims && s.group.WasAdmitted(node) {
+		if j.Since == 0 && order == afterClaims && s.group.Guards().Guard(node).WasAdmitted() {
 			j.Since = j.Time // ql:node is gone, but an eviction may have left the caller's claim
 		}
 		jobs[node] = &j

@@ -232,7 +232,7 @@ func (s *sender) deliver(b *sentBatch, err error) bool {
 	}
 	answerAll(dropped, Answer{Err: err, unsent: true})
 	if opened {
-		m.notifier.healthChanged(err)
+		m.healthChanged(err)
 	}
 	return sendNext
 }

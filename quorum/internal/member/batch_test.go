@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/quorumlock/quorumlock/quorum/internal/guard"
 )
 
 // A worker also runs the next task if that comes soon, and ends otherwise. The synctest bubble
@@ -82,7 +84,7 @@ func goroutineName() string {
 // not wait for each other longer than they would after a lost reply.
 func TestSpacingIsLimitedAfterASlowRoundTrip(t *testing.T) {
 	t.Parallel()
-	m := newOfflineGroup(1, Settings{NodeTimeout: 250 * time.Millisecond}).members[0]
+	m := newOfflineGroup(1, guard.Settings{NodeTimeout: 250 * time.Millisecond}).members[0]
 	m.closed = true // so that no timer is set
 	s := &m.sender
 	s.rtt = rtt{min: 10 * time.Second, prevMin: 10 * time.Second, mean: 20 * time.Millisecond}

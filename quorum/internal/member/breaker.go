@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum/internal/guard"
 )
 
 const (
@@ -57,7 +58,7 @@ func (b *breaker) isOpen() bool {
 // which were not sent. Called with m.mu held.
 func (b *breaker) open(err error) (dropped []*Request, opened bool) {
 	m := b.m
-	if m.closed || b.failure != nil || m.isMiniredis() {
+	if m.closed || b.failure != nil || redisnode.IsTestServer(m.node) {
 		return nil, false
 	}
 	b.failure, b.interval = err, FirstProbeDelay
@@ -66,7 +67,7 @@ func (b *breaker) open(err error) (dropped []*Request, opened bool) {
 	} else {
 		b.timer.Reset(b.interval)
 	}
-	m.servers.release(m.index)
+	m.guard.ReleaseServer()
 	return m.dropUnsent(), true
 }
 
@@ -113,7 +114,7 @@ func (b *breaker) probe() {
 	m.mu.Unlock()
 
 	ctx, cancel := context.WithTimeout(context.Background(), m.Timeout())
-	err := m.exec(ctx, &redisnode.Batch{})
+	err := m.guard.Exec(ctx, &redisnode.Batch{})
 	cancel()
 	if err == nil {
 		err = b.repeatHandshake()
@@ -129,7 +130,7 @@ func (b *breaker) probe() {
 	}
 	m.mu.Unlock()
 	if recovered {
-		m.notifier.healthChanged(nil)
+		m.healthChanged(nil)
 		m.pending.retry()
 	}
 	m.mu.Lock()
@@ -150,10 +151,10 @@ func (b *breaker) repeatHandshake() error {
 		m.mu.Unlock()
 		return nil
 	}
-	m.guard.forgetDataset()
+	m.guard.ForgetDataset()
 	m.mu.Unlock()
-	ctx, cancel := context.WithTimeout(context.Background(), handshakeTrips*m.Timeout())
+	ctx, cancel := context.WithTimeout(context.Background(), guard.HandshakeTrips*m.Timeout())
 	defer cancel()
-	_, err := m.guard.handshake(ctx)
+	_, err := m.guard.Handshake(ctx)
 	return err
 }

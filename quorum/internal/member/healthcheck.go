@@ -7,6 +7,7 @@ import (
 	"weak"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum/internal/guard"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -76,7 +77,7 @@ func (h *healthCheck) start() redisnode.Listener {
 			m.health.connectionChanged(event)
 		}
 	})
-	if m.isJoining() || m.isMiniredis() {
+	if m.isJoining() || redisnode.IsTestServer(m.node) {
 		listener.Close()
 		return listener
 	}
@@ -121,7 +122,7 @@ func (h *healthCheck) connectionChanged(event redisnode.Event) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.closed && (event.Kind == redisnode.Broken || m.HasConnections()) {
-		m.guard.reconnected()
+		m.guard.Reconnected()
 		m.needsTrial.Store(true)
 		go h.run() // no timer: see clock.TimerDelay
 	}
@@ -150,7 +151,7 @@ func (h *healthCheck) run() {
 	}
 	switch {
 	case m.closed:
-	case m.isMiniredis():
+	case redisnode.IsTestServer(m.node):
 		h.stop()
 		go m.health.hints.replaceShared(m)
 	case h.rerun:
@@ -166,37 +167,37 @@ func (h *healthCheck) run() {
 	m.mu.Unlock()
 	answerAll(dropped, Answer{Err: err, unsent: true})
 	if opened {
-		m.notifier.healthChanged(err)
+		m.healthChanged(err)
 	}
 }
 
-// check runs the handshake and any trial write that is due, unless the node is miniredis, is
-// failing or has just refused a vote.
+// check runs the handshake and any trial write that is due, unless the node is a test server,
+// is failing or has just refused a vote.
 func (h *healthCheck) check() (refusal, err error) {
 	m := h.m
-	if m.isMiniredis() {
+	if redisnode.IsTestServer(m.node) {
 		return nil, nil
 	}
 	if m.breaker.isOpen() {
 		m.breaker.probe()
 		return nil, nil
 	}
-	if refusal := m.guard.backoff.anyErr(); refusal != nil {
+	if refusal := m.guard.BackoffErr(); refusal != nil {
 		return refusal, nil
 	}
-	ctx, cancel := context.WithTimeout(h.ctx, handshakeTrips*m.Timeout())
+	ctx, cancel := context.WithTimeout(h.ctx, guard.HandshakeTrips*m.Timeout())
 	defer cancel()
-	refusal, err = m.fullHandshake(ctx, modeNormal)
+	refusal, err = m.fullHandshake(ctx)
 	// Other connections in the pool may have broken too.
 	for first := true; shouldRetry(ctx, err, first); first = false {
-		refusal, err = m.fullHandshake(ctx, modeNormal)
+		refusal, err = m.fullHandshake(ctx)
 	}
 	if err == nil {
-		m.guard.backoff.update(refusal)
+		m.guard.UpdateBackoff(refusal)
 	}
 	if err == nil && refusal == nil && m.HasConnections() {
 		refusal = h.tryWriteIfDue(ctx)
-		if !m.isMiniredis() {
+		if !redisnode.IsTestServer(m.node) {
 			m.workers.stay.Store(true)
 		}
 	}
@@ -207,7 +208,8 @@ func (h *healthCheck) check() (refusal, err error) {
 // nothing since. The result is only for reports, so a trial without an answer opens no circuit
 // breaker.
 func (h *healthCheck) tryWriteIfDue(ctx context.Context) (refusal error) {
-	if !h.m.needsTrial.Swap(false) && time.Since(h.triedAt) < trialInterval {
+	needed, refused := h.m.needsTrial.Swap(false), h.m.guard.SawErrorReply()
+	if !needed && !refused && time.Since(h.triedAt) < trialInterval {
 		return nil
 	}
 	h.triedAt = time.Time{}
@@ -275,7 +277,7 @@ func (m *member) execAside(ctx context.Context, command *redisnode.Command) Asid
 	}
 	for first := true; ; first = false {
 		batch := redisnode.Batch{Calls: []redisnode.Call{{Command: command}}}
-		if err := m.exec(ctx, &batch); err == nil {
+		if err := m.guard.Exec(ctx, &batch); err == nil {
 			return AsideAnswer{Reply: batch.Calls[0].Reply, Err: batch.Calls[0].Err, At: time.Now()}
 		} else if !shouldRetry(ctx, err, first) {
 			return AsideAnswer{Err: err}
@@ -283,11 +285,11 @@ func (m *member) execAside(ctx context.Context, command *redisnode.Command) Asid
 	}
 }
 
-// Identify runs the first handshake with the given nodes, which shows whether they are miniredis.
+// Identify runs the first handshake with the given nodes, which shows which are test servers.
 // It blocks for at most NodeTimeout. A failure is left to the health check.
 func (g *Group) Identify(nodes vote.Set) {
 	askEach(context.Background(), g, nodes, func(m *member, ctx context.Context) error {
-		_, err := m.fullHandshake(ctx, modeNormal)
+		_, err := m.fullHandshake(ctx)
 		return err
 	})
 }

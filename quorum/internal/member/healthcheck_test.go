@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/quorumlock/quorumlock/quorum/internal/guard"
 )
 
 // Nodes take different times to answer a health check. Their next checks still start together.
@@ -16,7 +18,7 @@ func TestHealthChecksStayInStep(t *testing.T) {
 		24 * time.Hour:   10 * time.Second,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			g := newOfflineGroup(1, Settings{MaxTTL: maxTTL})
+			g := newOfflineGroup(1, guard.Settings{MaxTTL: maxTTL})
 			for i, latency := range []time.Duration{0, time.Millisecond, 0, 2 * time.Second} {
 				time.Sleep(latency)
 				time.Sleep(g.members[0].health.untilNext())

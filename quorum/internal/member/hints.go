@@ -45,7 +45,7 @@ func (g *Group) WatchControls(wake func()) (stop func()) {
 
 // subscribe is called with h.mu held.
 func (h *hints) subscribe(m *member) {
-	if h.shared != nil && !m.isMiniredis() {
+	if h.shared != nil && !redisnode.IsTestServer(m.node) {
 		h.shared[m.index].Subscribe(h.channel)
 		return
 	}
@@ -54,7 +54,7 @@ func (h *hints) subscribe(m *member) {
 	l.Subscribe(h.channel)
 }
 
-// replaceShared subscribes again on a miniredis, whose health check has closed its listener.
+// replaceShared subscribes again on a test server, whose health check has closed its listener.
 func (h *hints) replaceShared(m *member) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -11,6 +11,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
+	"github.com/quorumlock/quorumlock/quorum/internal/guard"
 )
 
 // A connectedNode is an in-memory node that is checked like a real server.
@@ -19,7 +20,8 @@ type connectedNode struct{ *fakenode.Node }
 func (connectedNode) Connecting() error { return nil }
 
 func newConnectedGroup(node *fakenode.Node, stopped <-chan struct{}) *Group {
-	settings := Settings{NodeTimeout: time.Minute, MaxTTL: 10 * time.Second, Clock: clock.System{}}
+	settings := guard.Settings{NodeTimeout: time.Minute, MaxTTL: 10 * time.Second,
+		Clock: clock.System{}}
 	return NewGroup([]redisnode.Node{connectedNode{node}}, settings,
 		command.NewBuilder("", settings.MaxTTL), stopped)
 }

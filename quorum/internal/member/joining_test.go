@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
+	"github.com/quorumlock/quorumlock/quorum/internal/guard"
 )
 
 func TestJoiningNodeHasNoPendingWork(t *testing.T) {
@@ -14,8 +14,7 @@ func TestJoiningNodeHasNoPendingWork(t *testing.T) {
 	commands := command.NewBuilder("", time.Second)
 	for range 50 { // the preferred nodes are random
 		// The nodes are nil, so any contact panics.
-		g := NewGroup(make([]redisnode.Node, 3), Settings{Joining: 0b100, Clock: clock.System{}},
-			commands, nil)
+		g := newOfflineGroup(3, guard.Settings{Joining: 0b100, Clock: clock.System{}})
 		g.RetryRelease(2, commands.Ping(), time.Now().Add(time.Hour), true, nil)
 		g.RetryResultWrite(2, commands.Ping(), time.Now().Add(time.Hour))
 		m := g.members[2]

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum/internal/guard"
 )
 
 // A member is one node of a group, with all that the client knows about the node.
@@ -16,22 +17,23 @@ import (
 // changes several of them at once: a failed batch opens the circuit breaker and empties both
 // queues, and no request may slip in between. Submitting a request thus takes one lock.
 //
-// The components that count the node's vote know nothing of the member, and have their own mutexes.
-// The order of locking is member, guard, backoff, and then any one of the others.
+// The guard knows nothing of the member. It has its own mutexes, which are locked after mu.
 type member struct {
-	*link
+	*env
+	node  redisnode.Node
 	index int
-
-	guard    *guard
-	notifier *notifier
+	guard *guard.Guard
 
 	// These belong to the group.
 	preferred *preferred
 	workers   *workers
-	servers   *serverOwners
 
 	// notVoting is set if the node's last answer was not a vote. Such a node is not preferred.
 	notVoting atomic.Bool
+
+	// needsTrial says that the node may refuse locks: it has refused a trial write, or has been
+	// reconnected. The next health check clears it.
+	needsTrial atomic.Bool
 
 	mu sync.Mutex // guards the fields below
 
@@ -47,13 +49,8 @@ type member struct {
 }
 
 func newMember(g *Group, node redisnode.Node, index int) *member {
-	m := &member{index: index,
-		preferred: &g.preferred, workers: g.workers, servers: &g.servers,
-		notifier: &notifier{settings: &g.settings, node: index}}
-	m.link = &link{env: g.env, node: node, clock: &nodeClock{env: g.env,
-		onStep: func(wallShift, limit time.Duration) { g.clocks.attributeStep(m, wallShift, limit) }}}
-	m.guard = newGuard(m.link, m.notifier,
-		&serverInfo{env: g.env, node: node, index: index, owners: m.servers, notifier: m.notifier})
+	m := &member{env: g.env, node: node, index: index, guard: g.guards.Guard(index),
+		preferred: &g.preferred, workers: g.workers}
 	m.sender = sender{m: m, byKey: make(map[string]*Request), lastSent: -maxHoldBack}
 	m.sender.runFunc = m.sender.run
 	m.reads = readQueue{m: m, limit: baseReadWeight}
@@ -65,10 +62,32 @@ func newMember(g *Group, node redisnode.Node, index int) *member {
 	return m
 }
 
-// fullHandshake is guard.fullHandshake for calls that bypass the node's queue.
-func (m *member) fullHandshake(ctx context.Context, mode string) (refusal, err error) {
+// fullHandshake is Guard.FullHandshake for calls that bypass the node's queue.
+func (m *member) fullHandshake(ctx context.Context) (refusal, err error) {
 	m.breaker.probeIfOpen()
-	return m.guard.fullHandshake(ctx, mode)
+	return m.guard.FullHandshake(ctx)
+}
+
+// healthChanged reports that the node has started to fail, or has recovered if err is nil. No mutex
+// may be held.
+func (m *member) healthChanged(err error) {
+	if report := m.settings.OnHealthChange; report != nil {
+		report(m.index, err)
+	}
+}
+
+// explainTimeout returns err, or a more specific error if the node has no connection yet. If the
+// node is a cluster, the error names the server that did not answer.
+func (m *member) explainTimeout(err error) error {
+	if node, ok := m.node.(redisnode.Connector); ok {
+		if connecting := node.Connecting(); connecting != nil {
+			err = connecting
+		}
+	}
+	if node, ok := m.node.(redisnode.Explainer); ok {
+		return node.Explain(err)
+	}
+	return err
 }
 
 // isJoining reports whether the node is in Settings.Joining.
@@ -80,7 +99,7 @@ func (m *member) send(b *sentBatch) error {
 	ctx, cancel := context.WithTimeout(b.callerValues(), b.timeout)
 	defer cancel()
 	for {
-		err := m.guard.run(ctx, &b.batch)
+		err := m.guard.Run(ctx, &b.batch)
 		if !shouldRetry(ctx, err, !b.resent) {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
+	"github.com/quorumlock/quorumlock/quorum/internal/guard"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -92,7 +93,7 @@ func TestLoadDetection(t *testing.T) {
 
 func TestAssumeLoad(t *testing.T) {
 	t.Parallel()
-	g := newOfflineGroup(1, Settings{NodeTimeout: time.Second})
+	g := newOfflineGroup(1, guard.Settings{NodeTimeout: time.Second})
 	g.AssumeLoad()
 	for i := range 3 {
 		g.preferred.countLocks(0, 1, time.Now().Add(time.Duration(i)*time.Hour))
@@ -104,7 +105,7 @@ func TestAssumeLoad(t *testing.T) {
 
 func TestPreferredNodeThatDoesNotVoteIsReplaced(t *testing.T) {
 	t.Parallel()
-	g := newOfflineGroup(5, Settings{NodeTimeout: time.Second})
+	g := newOfflineGroup(5, guard.Settings{NodeTimeout: time.Second})
 	g.preferred.nodes.Store(0b00111)
 	g.RecordVote(3, false)
 	g.RecordVote(1, false)
@@ -115,7 +116,7 @@ func TestPreferredNodeThatDoesNotVoteIsReplaced(t *testing.T) {
 
 // newHeldBackMember returns a member that is not preferred, in a group under load.
 func newHeldBackMember() (*Group, *member) {
-	g := newOfflineGroup(1, Settings{NodeTimeout: time.Second})
+	g := newOfflineGroup(1, guard.Settings{NodeTimeout: time.Second})
 	g.AssumeLoad()
 	g.preferred.nodes.Store(0)
 	return g, g.members[0]

@@ -1,7 +1,6 @@
 package member
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,64 +9,37 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum/internal/guard"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// A NodeReport describes the state of a node.
-type NodeReport struct {
-	redisnode.ServerInfo
-	Latency   time.Duration
-	Offset    time.Duration // the node's wall clock minus the local one
-	VotesFrom time.Time     // by the node's clock; zero if an operator admitted it, or with no guard
-	MaxTTL    time.Duration // the largest among the node's clients; 0 if unknown, or with no guard
-	GuardOff  bool
-	Warnings  []string
-	Err       error // why the node does not answer, or does not vote
-	Reachable bool
-	Joining   bool // it is in Settings.Joining; Err is then ErrJoining
-}
-
-var errNotContacted = errors.New("has not answered yet")
-
 // joiningReport is the state of every joining node.
-var joiningReport = NodeReport{Err: ErrJoining, Joining: true}
+var joiningReport = guard.NodeReport{Err: ErrJoining, Joining: true}
 
 // CachedReport returns the state of a node as earlier requests and health checks have shown it. It
 // sends nothing and does not block. The report has no Latency.
-func (g *Group) CachedReport(node int) NodeReport {
+func (g *Group) CachedReport(node int) guard.NodeReport {
 	m := g.members[node]
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	contacted, refusal := m.guard.lastKnown()
-	refusal = cmp.Or(refusal, m.writeErr)
 	switch {
 	case m.isJoining():
 		return joiningReport
 	case m.closed:
-		return NodeReport{Err: errClosed}
+		return guard.NodeReport{Err: errClosed}
 	case m.breaker.failure != nil:
-		return m.guard.failureReport(m.breaker.failure)
-	case refusal == nil && !contacted:
-		return NodeReport{Err: errNotContacted}
+		return m.guard.FailureReport(m.breaker.failure)
 	}
-	return m.guard.fillReport(NodeReport{Reachable: true}, refusal)
-}
-
-// WasAdmitted reports whether the restart guard has seen its record on a node.
-func (g *Group) WasAdmitted(node int) bool {
-	guard := g.members[node].guard
-	guard.mu.Lock()
-	defer guard.mu.Unlock()
-	return guard.lastID != "" && !guard.off
+	return m.guard.CachedReport(m.writeErr)
 }
 
 // RecordCheck records a node's reply to a trial write, and returns the node's state. writeErr is
 // the error reply, or nil. If the write succeeded but the node is known not to vote, RecordCheck
 // asks the node again, because an operator may have admitted it. It then blocks for at most
 // NodeTimeout, or until ctx ends.
-func (g *Group) RecordCheck(ctx context.Context, node int, writeErr error) NodeReport {
+func (g *Group) RecordCheck(ctx context.Context, node int, writeErr error) guard.NodeReport {
 	if writeErr = g.members[node].recordTrial(writeErr); writeErr != nil {
-		return NodeReport{Err: writeErr, Reachable: true}
+		return guard.NodeReport{Err: writeErr, Reachable: true}
 	}
 	if g.CachedReport(node).Err != nil {
 		askEach(ctx, g, 1<<node, (*member).report)
@@ -77,7 +49,7 @@ func (g *Group) RecordCheck(ctx context.Context, node int, writeErr error) NodeR
 
 // Survey asks every node for its state. It blocks until all have answered, for at most NodeTimeout,
 // or until ctx ends. Nodes that have not answered by then have an error.
-func (g *Group) Survey(ctx context.Context) []NodeReport {
+func (g *Group) Survey(ctx context.Context) []guard.NodeReport {
 	reports, answered := askEach(ctx, g, 1<<len(g.members)-1, (*member).report)
 	for i := range reports {
 		if !answered.Has(i) {
@@ -95,7 +67,8 @@ func (g *Group) Survey(ctx context.Context) []NodeReport {
 // element for each node of the group: why the node could not be admitted, or nil.
 func (g *Group) Admit(ctx context.Context, nodes vote.Set) []error {
 	errs, answered := askEach(ctx, g, nodes, func(m *member, ctx context.Context) error {
-		return errors.Join(m.fullHandshake(ctx, modeOperator))
+		m.breaker.probeIfOpen()
+		return errors.Join(m.guard.EndQuarantine(ctx))
 	})
 	for i := range errs {
 		if !answered.Has(i) && nodes.Has(i) {
@@ -157,21 +130,22 @@ func preferContextErr(ctx context.Context, err error) error {
 
 // report asks the node for its state. It includes an admission, which determines when the node
 // votes.
-func (m *member) report(ctx context.Context) NodeReport {
-	m.guard.info.invalidate()
+func (m *member) report(ctx context.Context) guard.NodeReport {
+	m.guard.ForgetInfo()
 	sent := time.Now()
-	refusal, err := m.fullHandshake(ctx, modeNormal)
-	r := NodeReport{Latency: time.Since(sent), Err: err, Reachable: err == nil}
+	refusal, err := m.fullHandshake(ctx)
+	latency := time.Since(sent)
 	if err != nil {
-		return r
+		return guard.NodeReport{Latency: latency, Err: err}
 	}
 	m.sampleClock()
 	sent = time.Now()
 	writeErr, err := m.tryWrite(ctx)
 	if err == nil {
-		r.Latency = time.Since(sent)
+		latency = time.Since(sent)
 	}
-	r = m.guard.fillReport(r, refusal)
+	r := m.guard.Report(refusal)
+	r.Latency = latency
 	// A migration is reported first, because it is also the cause of a quarantine.
 	if redisnode.IsMigrating(writeErr) || r.Err == nil {
 		r.Err = writeErr
@@ -179,11 +153,28 @@ func (m *member) report(ctx context.Context) NodeReport {
 	return r
 }
 
+// sampleClock asks the node for its time, and waits for the answer.
+func (m *member) sampleClock() {
+	done := make(chan struct{})
+	m.sender.submit(&Request{command: m.commands.Time(), to: doneReceiver(done),
+		node: int16(m.index), deadline: m.Timestamp(time.Now().Add(m.Timeout()))})
+	<-done
+}
+
+// A doneReceiver is closed when its one request is answered.
+type doneReceiver chan struct{}
+
+func (d doneReceiver) Receive(_ *Request, a Answer) {
+	if !a.Late {
+		close(d)
+	}
+}
+
 // tryWrite sends a trial write, and records its result. refusal is the node's error reply, whatever
 // that says: the trial is shaped like a lock, so the node would refuse a lock too.
 func (m *member) tryWrite(ctx context.Context) (refusal, err error) {
 	trial := redisnode.Batch{Calls: []redisnode.Call{{Command: m.commands.Writable()}}}
-	if err := m.exec(ctx, &trial); err != nil {
+	if err := m.guard.Exec(ctx, &trial); err != nil {
 		return nil, err
 	}
 	return m.recordTrial(trial.Calls[0].Err), nil
@@ -191,9 +182,10 @@ func (m *member) tryWrite(ctx context.Context) (refusal, err error) {
 
 // recordTrial stores and returns the error reply to a trial write, with its remedy if one is known.
 func (m *member) recordTrial(refusal error) error {
-	if prefix := m.settings.Prefix; hasErrorCode(refusal, []string{"CROSSSLOT"}) {
+	if prefix := m.settings.Prefix; redisnode.HasCode(refusal, "CROSSSLOT") {
 		refusal = fmt.Errorf("not voting: it spreads keys over several shards (%w). Give the key"+
 			" prefix a hash tag: set Prefix: %q", refusal, redisnode.SuggestPrefix(prefix))
+		refusal = redisnode.Mark(refusal, redisnode.ErrNeedsHashTag)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -201,58 +193,4 @@ func (m *member) recordTrial(refusal error) error {
 		m.needsTrial.Store(true) // only a trial clears the error
 	}
 	return refusal
-}
-
-// fillReport adds what the guard knows to the report of a reachable node.
-func (g *guard) fillReport(r NodeReport, refusal error) NodeReport {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	now := g.now()
-	r.ServerInfo, r.Warnings, r.GuardOff = g.info.cached().details, g.warnings(), g.off || g.noInfo
-	r.Err, r.MaxTTL = refusal, g.maxTTL
-	r.Server = g.lastServer()
-	r.Offset, _ = g.clock.offset(now)
-	if !g.off && g.from != 0 {
-		end := g.quarantineEnd(g.since, g.from, g.maxTTL)
-		r.VotesFrom = time.Unix(0, int64(end))
-		if left := end - (now.Wall + r.Offset); left > 0 && r.Err == nil {
-			r.Err = g.newWaitError(left)
-		}
-	}
-	if r.Err == nil && r.GoodReplicas < r.MinReplicas {
-		r.Err = fmt.Errorf("not voting: it refuses writes because min-replicas-to-write is %d and"+
-			" only %d of its Redis replicas answer", r.MinReplicas, r.GoodReplicas)
-	}
-	if left := g.clock.quarantineLeft(now); r.Err == nil && left > 0 {
-		r.Err = &WaitError{Left: left, Stepped: true}
-	}
-	return r
-}
-
-// lastServer returns the address of the server that has the node's dataset, if the node can move
-// between servers. An admission can find a new server before serverInfo does. Called with g.mu
-// held.
-func (g *guard) lastServer() string {
-	server := g.info.cached()
-	if g.server != "" && !g.off && server.refusal == nil {
-		return g.server
-	}
-	return server.details.Server
-}
-
-// lastKnown returns what earlier handshakes have shown: why the node does not vote, other than a
-// quarantine, and whether any handshake has completed.
-func (g *guard) lastKnown() (contacted bool, refusal error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	server := g.info.cached()
-	return server.known && (g.contacted || g.off), cmp.Or(server.refusal, g.refusal)
-}
-
-// failureReport returns the report of a node that cannot be reached.
-func (g *guard) failureReport(err error) NodeReport {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return NodeReport{Err: err, ServerInfo: redisnode.ServerInfo{
-		FollowsSlot: g.info.cached().details.FollowsSlot, Server: g.lastServer()}}
 }

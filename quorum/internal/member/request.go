@@ -2,10 +2,10 @@ package member
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum/internal/guard"
 )
 
 // Errors of requests that got no reply. They do not wrap context errors, because a caller would
@@ -109,14 +109,5 @@ func (a Answer) NeverRan() bool {
 	if a.Err == nil || a.Void {
 		return false
 	}
-	return errors.Is(a.Err, errSkipped) || hasErrorCode(a.Err, noEffectCodes)
-}
-
-// noWriteCodes are the Redis error codes of a node that is up but refuses all writes.
-var noWriteCodes = []string{"OOM", "MISCONF", "NOREPLICAS", "CLUSTERDOWN"}
-
-func refusesWrites(err error) bool { return err != nil && hasErrorCode(err, noWriteCodes) }
-
-func hasErrorCode(err error, codes []string) bool {
-	return redisnode.IsErrorReply(err) && slices.Contains(codes, redisnode.ErrorCode(err.Error()))
+	return errors.Is(a.Err, guard.ErrSkipped) || redisnode.HasCode(a.Err, noEffectCodes...)
 }

@@ -72,7 +72,7 @@ func (s *sender) submit(r *Request) {
 	m.mu.Lock()
 	err := m.breaker.err()
 	if err == nil && r.guarded {
-		err = m.guard.notingRunID(m.guard.backoff.keyErr(r.command.Key))
+		err = m.guard.KeyErr(r.command.Key)
 	}
 	if err != nil {
 		r.answered = true
@@ -242,7 +242,7 @@ func (s *sender) wake() {
 	answerAll(expired.unsent, Answer{Err: errUnsent, unsent: true})
 	answerAll(dropped, Answer{Err: err, unsent: true})
 	if opened {
-		m.notifier.healthChanged(err)
+		m.healthChanged(err)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
+	"github.com/quorumlock/quorumlock/quorum/internal/guard"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
@@ -18,7 +19,7 @@ func TestHealthCheckRefreshesOldServerInfo(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		node, stopped := fakenode.New("a:1"), make(chan struct{})
-		settings := member.Settings{NodeTimeout: 100 * time.Millisecond, MaxTTL: 10 * time.Second,
+		settings := guard.Settings{NodeTimeout: 100 * time.Millisecond, MaxTTL: 10 * time.Second,
 			DriftFactor: 0.01, Clock: clock.System{}, Guard: true}
 		g := member.NewGroup([]redisnode.Node{node}, settings,
 			command.NewBuilder("", settings.MaxTTL), stopped)

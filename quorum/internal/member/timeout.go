@@ -6,9 +6,6 @@ import "time"
 // a request, and TCP, TLS and its own greeting take up to seven.
 const tripsPerTimeout = 8
 
-// A timedNode is a node that measures how long its server takes to answer.
-type timedNode interface{ RoundTrip() time.Duration }
-
 // Timeout returns how long a node may take to answer now. That is Settings.NodeTimeout, or
 // Settings.MaxNodeTimeout while some node is too distant or too busy for that.
 func (e *env) Timeout() time.Duration {

@@ -9,7 +9,7 @@ import (
 const (
 	// workerIdleTimeout is how long a worker waits for its next batch. When a few clients take turns
 	// at one lock, the next turn comes sooner than that. It is short, because tests on in-memory
-	// nodes and miniredis often do not close their client.
+	// nodes and test servers often do not close their client.
 	workerIdleTimeout = 100 * time.Millisecond
 	// workerStay replaces workerIdleTimeout once a real server has passed a health check, so that an
 	// occasional lock finds a worker too. Only one worker for each node stays that long: idle workers

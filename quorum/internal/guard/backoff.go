@@ -1,4 +1,4 @@
-package member
+package guard
 
 import (
 	"sync"
@@ -12,7 +12,19 @@ const (
 	// maxRefusedWrites is how many batches in a row must find that a node refuses writes before the
 	// backoff starts. A node near its maxmemory refuses some writes and accepts the next.
 	maxRefusedWrites = 8
+	// maxQuarantinedKeys limits the memory of a quarantineBackoff. It is as much as one batch has.
+	maxQuarantinedKeys = 1024
 )
+
+// KeyErr returns a *WaitError if the node has just refused this key because of its quarantine. A
+// vote request for the key need not be sent then. KeyErr takes no lock outside a quarantine.
+func (g *Guard) KeyErr(key string) error { return g.notingRunID(g.backoff.keyErr(key)) }
+
+// BackoffErr returns the node's last refusal while any vote requests to it are suspended.
+func (g *Guard) BackoffErr() error { return g.backoff.anyErr() }
+
+// UpdateBackoff suspends vote requests after a refusal. A nil refusal resumes them.
+func (g *Guard) UpdateBackoff(refusal error) { g.backoff.update(refusal) }
 
 // A backoff suspends vote requests to a node that refused one. Callers get the same refusal in the
 // meantime. The delay doubles from minBackoff to maxBackoff.
@@ -105,7 +117,7 @@ func (b *backoff) addQuarantined(key string, reported Quarantine, at time.Durati
 	if q.keys == nil || at >= q.until {
 		*q = quarantineBackoff{keys: make(map[string]bool), until: at + maxBackoff}
 	}
-	if len(q.keys) < MaxBatch {
+	if len(q.keys) < maxQuarantinedKeys {
 		q.keys[key] = true
 	}
 	q.reported, q.at, q.until = reported, at, min(q.until, votesAt)

@@ -1,4 +1,4 @@
-package member
+package guard
 
 import (
 	"fmt"
@@ -44,7 +44,8 @@ func limitationOf(state redisnode.Replication) string {
 func serverWarnings(
 	settings *Settings, facts redisnode.ServerInfo, infoErr error,
 ) (warnings []string) {
-	if infoErr != nil && isUnsupported(infoErr) && !settings.Guard { // else warnGuardOff says so
+	// With the guard, warnGuardOff says so.
+	if infoErr != nil && redisnode.IsUnsupported(infoErr) && !settings.Guard {
 		warnings = append(warnings, fmt.Sprintf("refuses INFO, so its independence from the"+
 			" other nodes cannot be checked: %v", infoErr))
 	}
@@ -81,13 +82,6 @@ type reportedDataset struct {
 	reported bool
 	since    time.Duration // when it was first admitted, by the node's clock
 	votesAt  time.Duration // by the local monotonic clock
-}
-
-// healthChanged reports that the node has started to fail, or has recovered if err is nil.
-func (n *notifier) healthChanged(err error) {
-	if report := n.settings.OnHealthChange; report != nil {
-		report(n.node, err)
-	}
 }
 
 // maxTTLWarning returns a warning if a node has recorded a larger MaxTTL than this client's. The
@@ -138,7 +132,7 @@ func (n *notifier) warn(text string) {
 // afterAdmission reports the first handshake with the node. Later it reports each new dataset that
 // is in quarantine, but at most one per quarantine. If the node does not vote for a reason that
 // waiting will not fix, afterAdmission logs that reason as a warning.
-func (g *guard) afterAdmission() {
+func (g *Guard) afterAdmission() {
 	defer g.logWarnings()
 	now, report := g.now(), g.settings.OnHandshake
 	g.mu.Lock()
@@ -164,7 +158,7 @@ func (g *guard) afterAdmission() {
 }
 
 // warnings returns the node's current warnings. Called with g.mu held.
-func (g *guard) warnings() []string {
+func (g *Guard) warnings() []string {
 	settings, server := &g.settings, g.info.cached()
 	all := append(slices.Clone(server.warnings), g.limitation, g.replicas.failoverWarning(),
 		maxTTLWarning(settings, g.maxTTL))
@@ -178,7 +172,7 @@ func (g *guard) warnings() []string {
 }
 
 // logWarnings logs each warning once when it appears, and again if it ends and comes back.
-func (g *guard) logWarnings() {
+func (g *Guard) logWarnings() {
 	g.mu.Lock()
 	added := g.notifier.replaceWarnings(g.warnings())
 	g.mu.Unlock()

@@ -1,4 +1,4 @@
-package member
+package guard
 
 import (
 	"context"
@@ -45,7 +45,7 @@ func notDurable(details redisnode.ServerInfo) string {
 // observeSync remembers whether the server's file may lack writes. The settings after a restart do
 // not show that, because a restart undoes CONFIG SET. A file that was switched on again is complete
 // only after its rewrite.
-func (g *guard) observeSync(details redisnode.ServerInfo) {
+func (g *Guard) observeSync(details redisnode.ServerInfo) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if details.Sync == redisnode.SyncLater {
@@ -56,7 +56,7 @@ func (g *guard) observeSync(details redisnode.ServerInfo) {
 }
 
 // aofMode returns the mode that replaces modeNormal under TrustAOF.
-func (g *guard) aofMode(o origin) string {
+func (g *Guard) aofMode(o origin) string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
@@ -91,7 +91,7 @@ func aofWarning(settings *Settings, details redisnode.ServerInfo, hadReplicas bo
 // withOrigin returns info with the origin of its dataset. If the cached server information is about
 // another dataset, withOrigin reads it again, and returns the newer reply to INFO. Any request can
 // be the first to see a new ID, and an admission without evidence would start a quarantine.
-func (g *guard) withOrigin(ctx context.Context, info infoReply) (_ infoReply, refusal, err error) {
+func (g *Guard) withOrigin(ctx context.Context, info infoReply) (_ infoReply, refusal, err error) {
 	state := redisnode.ParseReplication(info.text)
 	if info.err != nil || state.Role != "master" || state.NoReplID || state.Identity == noInfoID ||
 		info.origin.identity == state.Identity {
@@ -114,13 +114,13 @@ func (g *guard) withOrigin(ctx context.Context, info infoReply) (_ infoReply, re
 
 // isKept reports whether the reply to an admission shows the data of the last admission, under a
 // new ID. Called with g.mu held.
-func (g *guard) isKept(o origin, reply script.Reply) bool {
+func (g *Guard) isKept(o origin, reply script.Reply) bool {
 	return reply.Since == g.since &&
 		(o.durable && g.settings.TrustAOF && !g.unsynced || o.process != "" && o.process == g.process)
 }
 
 // wasKeptFrom reports whether the current dataset is the one that had this ID before.
-func (g *guard) wasKeptFrom(id string) bool {
+func (g *Guard) wasKeptFrom(id string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return id != "" && g.keptFrom == id

@@ -1,4 +1,4 @@
-package member
+package guard
 
 import (
 	"context"
@@ -28,9 +28,10 @@ func explainCluster(prefix string) error {
 			" address in Addrs", errCluster)
 	}
 	tagged := redisnode.SuggestPrefix(prefix)
-	return fmt.Errorf("%w, which needs a hash tag in the key prefix%s. Set Prefix: %q in"+
+	err := fmt.Errorf("%w, which needs a hash tag in the key prefix%s. Set Prefix: %q in"+
 		" redlock.Config (for the command, -prefix '%[3]s'), and list the cluster once, in Addrs or"+
 		" Redis", errCluster, redisnode.EmptyTagNote(prefix), tagged)
+	return redisnode.Mark(err, redisnode.ErrNeedsHashTag)
 }
 
 // serverInfo caches what a node's server reports about itself, and whether the server is
@@ -113,13 +114,13 @@ func (s *serverInfo) refresh(ctx context.Context) (info infoReply, refusal, err 
 		if refusal == errCluster {
 			refusal = explainCluster(s.settings.Prefix)
 		}
-	case !isUnsupported(err): // such as NOAUTH or LOADING: all commands fail, perhaps temporarily
+	case !redisnode.IsUnsupported(err): // such as NOAUTH or LOADING, which may be temporary
 		stale = true
 		s.notifier.warnOnce(fmt.Sprintf("not voting: %v", err))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err == nil || !isUnsupported(err) { // otherwise what was read earlier still applies
+	if err == nil || !redisnode.IsUnsupported(err) { // otherwise what was read earlier still applies
 		s.details, s.refusal = details, refusal
 	}
 	s.known, s.readAt, s.stale = true, info.at.Mono, stale
@@ -136,7 +137,7 @@ func (s *serverInfo) describe(ctx context.Context) (details redisnode.ServerInfo
 	}()
 	details, err = s.node.Describe(ctx)
 	if err != nil && !redisnode.IsErrorReply(err) {
-		err = asNodeTimeout(err)
+		err = redisnode.AsTimeout(err)
 	}
 	return details, err
 }

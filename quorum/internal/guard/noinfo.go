@@ -1,9 +1,8 @@
-package member
+package guard
 
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
@@ -24,15 +23,16 @@ const (
 
 // admitWithoutInfo handles a failed INFO. It admits a node that has always refused INFO. Any other
 // node does not vote until INFO works again.
-func (g *guard) admitWithoutInfo(
+func (g *Guard) admitWithoutInfo(
 	ctx context.Context, mode string, info infoReply,
 ) (refusal, err error) {
 	if refusal, err := g.enterNoInfo(ctx, info.err); refusal != nil || err != nil {
 		return refusal, err
 	}
-	// miniredis votes without a guard. A node that already does so continues if INFO failed for
+	// A test server votes without a guard. A node that already does so continues if INFO failed for
 	// another reason than being unsupported.
-	if _, off := g.expected(); isMiniredis(info.err) || off && !isUnsupported(info.err) {
+	_, off := g.expected()
+	if redisnode.IsTestServerReply(info.err) || off && !redisnode.IsUnsupported(info.err) {
 		return g.voteUnguarded(), nil
 	}
 	return g.admitByNoInfoRecord(ctx, mode, info.at)
@@ -40,7 +40,7 @@ func (g *guard) admitWithoutInfo(
 
 // enterNoInfo marks the node as one that refuses INFO. It returns a refusal instead if the node
 // ever answered INFO to this client, or to another client, which then created ql:node.
-func (g *guard) enterNoInfo(ctx context.Context, cause error) (refusal, err error) {
+func (g *Guard) enterNoInfo(ctx context.Context, cause error) (refusal, err error) {
 	refusal = fmt.Errorf("not voting: INFO: %w", cause)
 	g.mu.Lock()
 	contacted, entered := g.contacted, g.noInfo
@@ -51,11 +51,11 @@ func (g *guard) enterNoInfo(ctx context.Context, cause error) (refusal, err erro
 	if entered {
 		return nil, nil
 	}
-	if contacted || !isUnsupported(cause) {
+	if contacted || !redisnode.IsUnsupported(cause) {
 		return refusal, nil
 	}
 	batch := redisnode.Batch{Calls: g.admitCall(0, modeExists, redisnode.Replication{}, "")}
-	if err := g.exec(ctx, &batch); err != nil {
+	if err := g.Exec(ctx, &batch); err != nil {
 		return nil, err
 	}
 	reply, parseErr := script.ParseAdmit(batch.Calls[0].Reply)
@@ -75,7 +75,7 @@ func (g *guard) enterNoInfo(ctx context.Context, cause error) (refusal, err erro
 
 // admitByNoInfoRecord admits a node by its record in ql:noinfo. If the Redis user may not store
 // that record, the node votes without a guard.
-func (g *guard) admitByNoInfoRecord(
+func (g *Guard) admitByNoInfoRecord(
 	ctx context.Context, mode string, at clock.Reading,
 ) (refusal, err error) {
 	g.mu.Lock()
@@ -87,21 +87,21 @@ func (g *guard) admitByNoInfoRecord(
 	}
 	state := redisnode.ParseReplication(noInfoReply)
 	batch := redisnode.Batch{Identity: noInfoID, Calls: g.admitCall(0, sentMode, state, "")}
-	if err := g.exec(ctx, &batch); err != nil {
+	if err := g.Exec(ctx, &batch); err != nil {
 		return nil, err
 	}
 	call := &batch.Calls[0]
 	// The record cannot be stored: an ACL forbids it, or the node cannot run the script at the
 	// first admission. A temporary refusal of writes, such as OOM, does not count.
 	if call.Err != nil && (redisnode.ErrorCode(call.Err.Error()) == "NOPERM" ||
-		first && isUnsupported(call.Err) && !refusesWrites(call.Err)) {
+		first && redisnode.IsUnsupported(call.Err) && !refusesWrites(call.Err)) {
 		return g.voteUnguarded(), nil
 	}
 	return g.handleAdmission(ctx, mode, infoReply{text: noInfoReply, at: at}, state, call)
 }
 
 // voteUnguarded lets a node that refuses INFO vote without any record, until its next admission.
-func (g *guard) voteUnguarded() (refusal error) {
+func (g *Guard) voteUnguarded() (refusal error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !g.noInfo { // a concurrent handshake got a reply to INFO
@@ -112,7 +112,7 @@ func (g *guard) voteUnguarded() (refusal error) {
 }
 
 // infoAnswered records that the node has answered INFO.
-func (g *guard) infoAnswered() {
+func (g *Guard) infoAnswered() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.leaveNoInfo()
@@ -120,23 +120,11 @@ func (g *guard) infoAnswered() {
 
 // leaveNoInfo moves a node that has refused INFO so far to the full guard, which starts as with a
 // new node. Called with g.mu held.
-func (g *guard) leaveNoInfo() {
+func (g *Guard) leaveNoInfo() {
 	if !g.noInfo {
 		return
 	}
 	g.guardState = guardState{contacted: true, replicas: replicaSet{trusted: g.replicas.trusted}}
 	g.backoff.updateAfterWrites(nil)
-	g.reconnected() // the node's independence could not be checked either
+	g.Reconnected() // the node's independence could not be checked either
 }
-
-// isUnsupported reports whether err says that a command is unknown or not allowed on the node.
-// miniredis reports an unknown INFO section without an error code.
-func isUnsupported(err error) bool {
-	text := err.Error()
-	return strings.HasPrefix(text, "NOPERM") || strings.HasPrefix(text, "ERR") ||
-		strings.HasSuffix(text, "is not supported")
-}
-
-// isMiniredis recognises miniredis by its error to INFO. It gets no record, because tests flush it
-// and expect locks at once.
-func isMiniredis(err error) bool { return err.Error() == "section (replication) is not supported" }

@@ -1,4 +1,4 @@
-package member
+package guard
 
 import (
 	"fmt"
@@ -48,19 +48,19 @@ func (e *env) maxTTLExcess(maxTTL time.Duration) time.Duration {
 	return max(0, e.commands.LargestMaxTTL()-maxTTL)
 }
 
-// CheckVote returns a *WaitError if the reply to r comes from a node in quarantine. If the node
+// CheckVote returns a *WaitError if the reply to a vote request shows a quarantine. If the node
 // itself says so, further requests for the key are suspended briefly. sentAt is the start of the
 // round, by the local monotonic clock.
-func (g *Group) CheckVote(r *Request, reply script.Reply, sentAt time.Duration) (err error) {
+func (g *Guard) CheckVote(key string, reply script.Reply, sentAt time.Duration) (err error) {
 	refused := reply.Letter == script.Quarantined
 	if reply.Since != 0 {
 		g.commands.ObserveMaxTTL(reply.MaxTTL)
 		err = g.quarantineErr(QuarantineOf(reply), refused)
 	}
 	if refused {
-		g.members[r.node].guard.backoff.addQuarantined(r.command.Key, QuarantineOf(reply), sentAt)
+		g.backoff.addQuarantined(key, QuarantineOf(reply), sentAt)
 	}
-	return g.members[r.node].guard.notingRunID(err)
+	return g.notingRunID(err)
 }
 
 // RecheckVote returns a *WaitError if a vote no longer counts, because a larger MaxTTL has become
@@ -102,7 +102,7 @@ const (
 
 // notingRunID adds to a *WaitError that the guard goes by the node's run ID, if it does. Behind a
 // proxy that ID can change without a restart.
-func (g *guard) notingRunID(err error) error {
+func (g *Guard) notingRunID(err error) error {
 	if wait, ok := err.(*WaitError); ok {
 		g.mu.Lock()
 		defer g.mu.Unlock()

@@ -1,4 +1,4 @@
-package member
+package guard
 
 import (
 	"cmp"
@@ -35,7 +35,7 @@ const (
 // ends, because the old primary may still grant the same lock to another client. See G3 in
 // docs/design.md.
 //
-// Guarded by guard.mu.
+// Guarded by Guard.mu.
 type replicaSet struct {
 	trusted      bool          // TrustReplicas is set, so nothing is checked
 	servers      int           // the largest number seen; 0 if the node never had a replica
@@ -103,20 +103,20 @@ func (s *replicaSet) failoverWarning() string {
 // observeReplicas records the replicas in a batch's INFO, and reports whether an admission is due.
 // In a Redis Cluster, one is also due while the majority is missing. It may then lower the number
 // of servers before replicaGrace ends. Called with g.mu held.
-func (g *guard) observeReplicas(state redisnode.Replication, batch *redisnode.Batch) bool {
+func (g *Guard) observeReplicas(state redisnode.Replication, batch *redisnode.Batch) bool {
 	outdated := g.replicas.observe(state, batch.Servers, batch.Sent)
 	return outdated || 2*(1+state.Replicas) <= g.replicas.servers && g.mayCheckMembers()
 }
 
 // mayCheckMembers reports whether the guard may send CLUSTER NODES now. Called with g.mu held.
-func (g *guard) mayCheckMembers() bool {
+func (g *Guard) mayCheckMembers() bool {
 	return g.info.cached().details.FollowsSlot && !g.replicas.trusted && !g.settings.ReadOnly &&
 		(g.membersAt.IsZero() || g.now().Since(g.membersAt) >= membersInterval)
 }
 
 // startMembersCheck reports whether the caller must call readMembers: the node is a Redis Cluster,
 // and has fewer servers connected than recorded.
-func (g *guard) startMembersCheck() bool {
+func (g *Guard) startMembersCheck() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	_, missing := g.refusal.(*missingReplicasError)
@@ -133,9 +133,9 @@ func (g *guard) startMembersCheck() bool {
 // If the servers were counted for another dataset, the slot has moved here, or this server has
 // replaced a primary that may still be running. The cluster lists such a primary without slots.
 // admit.lua also checks for a promotion, but cannot see one that was followed by a restart.
-func (g *guard) readMembers(ctx context.Context) (infoReply, error) {
+func (g *Guard) readMembers(ctx context.Context) (infoReply, error) {
 	batch := redisnode.Batch{WantMembers: true, WantReplication: true, Record: g.nodeKey}
-	if err := g.exec(ctx, &batch); err != nil {
+	if err := g.Exec(ctx, &batch); err != nil {
 		return infoReply{}, err
 	}
 	info, state := infoOf(&batch), redisnode.ParseReplication(batch.Replication)
@@ -163,7 +163,7 @@ func (e *missingReplicasError) Error() string {
 // checkHeldKeys voids the replies that rely on a held key, if the key does not prove that the lock
 // is held. This is so on a node that has or had Redis replicas and does not vote. On a node without
 // replicas the key is enough, even after a restart with data, because no other server has a copy.
-func (g *guard) checkHeldKeys(ctx context.Context, batch *redisnode.Batch) error {
+func (g *Guard) checkHeldKeys(ctx context.Context, batch *redisnode.Batch) error {
 	if !slices.ContainsFunc(batch.Calls, reliesOnHeldKey) {
 		return nil
 	}
@@ -180,7 +180,7 @@ func (g *guard) checkHeldKeys(ctx context.Context, batch *redisnode.Batch) error
 }
 
 // heldKeyRefusal returns why a held key proves nothing on the dataset in the batch's INFO, or nil.
-func (g *guard) heldKeyRefusal(ctx context.Context, batch *redisnode.Batch) (refusal, err error) {
+func (g *Guard) heldKeyRefusal(ctx context.Context, batch *redisnode.Batch) (refusal, err error) {
 	state := redisnode.ParseReplication(batch.Replication)
 	g.mu.Lock()
 	known := batch.ReplicationErr != nil || state.Identity == g.lastID

@@ -1,4 +1,4 @@
-package member
+package guard
 
 import (
 	"context"
@@ -14,8 +14,8 @@ import (
 // Most functions of the handshake return two errors. refusal says why the node does not vote, and
 // err says that the node could not be reached.
 
-// handshakeTrips is the largest number of round trips in a handshake.
-const handshakeTrips = 4
+// HandshakeTrips is the largest number of round trips in a handshake.
+const HandshakeTrips = 4
 
 // The modes of an admission. The values are arguments of admit.lua.
 const (
@@ -45,7 +45,7 @@ type infoReply struct {
 	server string // the address that answered, if the node can move between servers
 
 	allConnected bool   // the node's Redis Cluster lists no other servers than those in text
-	origin       origin // of the dataset in text; see guard.withOrigin
+	origin       origin // of the dataset in text; see Guard.withOrigin
 }
 
 // infoOf returns the reply to the INFO that ended a batch.
@@ -53,9 +53,9 @@ func infoOf(b *redisnode.Batch) infoReply {
 	return infoReply{text: b.Replication, err: b.ReplicationErr, at: b.Sent, server: b.Server}
 }
 
-// handshake establishes what must be known before a node votes: that the node is independent of
+// Handshake establishes what must be known before a node votes: that the node is independent of
 // the other nodes, and which dataset it has. It sends nothing if both are known.
-func (g *guard) handshake(ctx context.Context) (refusal, err error) {
+func (g *Guard) Handshake(ctx context.Context) (refusal, err error) {
 	info, refusal, err := g.describe(ctx, false)
 	if refusal != nil || err != nil {
 		return refusal, err
@@ -66,9 +66,18 @@ func (g *guard) handshake(ctx context.Context) (refusal, err error) {
 	return g.admit(ctx, modeNormal, info)
 }
 
-// fullHandshake is like handshake, but always runs an admission, because the dataset may have
+// FullHandshake is like Handshake, but always runs an admission, because the dataset may have
 // changed unnoticed.
-func (g *guard) fullHandshake(ctx context.Context, mode string) (refusal, err error) {
+func (g *Guard) FullHandshake(ctx context.Context) (refusal, err error) {
+	return g.fullHandshake(ctx, modeNormal)
+}
+
+// EndQuarantine is like FullHandshake, and lets the node vote at once because an operator says so.
+func (g *Guard) EndQuarantine(ctx context.Context) (refusal, err error) {
+	return g.fullHandshake(ctx, modeOperator)
+}
+
+func (g *Guard) fullHandshake(ctx context.Context, mode string) (refusal, err error) {
 	info, refusal, err := g.describe(ctx, g.info.isOld())
 	if refusal != nil || err != nil || !g.settings.Guard {
 		return refusal, err
@@ -77,7 +86,7 @@ func (g *guard) fullHandshake(ctx context.Context, mode string) (refusal, err er
 }
 
 // describe reads the server information if the cached one is not current, or if force is set.
-func (g *guard) describe(ctx context.Context, force bool) (info infoReply, refusal, err error) {
+func (g *Guard) describe(ctx context.Context, force bool) (info infoReply, refusal, err error) {
 	if !force && g.info.isCurrent() {
 		return infoReply{at: g.now()}, nil, nil
 	}
@@ -88,23 +97,29 @@ func (g *guard) describe(ctx context.Context, force bool) (info infoReply, refus
 	return info, refusal, err
 }
 
-// reconnected makes the next handshake start over, because the address may lead to another server.
-func (g *guard) reconnected() {
+// Reconnected makes the next handshake start over, because the address may lead to another server.
+func (g *Guard) Reconnected() {
 	g.info.invalidate()
 	g.backoff.reset()
 }
 
-// forgetDataset is like reconnected, and also makes the next handshake run an admission.
-func (g *guard) forgetDataset() {
+// ForgetDataset is like Reconnected, and also makes the next handshake run an admission.
+func (g *Guard) ForgetDataset() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.reconnected()
+	g.Reconnected()
 	g.expectedID = ""
 }
 
+// ForgetInfo makes the next handshake read the server's information again.
+func (g *Guard) ForgetInfo() { g.info.invalidate() }
+
+// ReleaseServer lets another node have the server of this one, which is failing.
+func (g *Guard) ReleaseServer() { g.info.owners.release(g.index) }
+
 // admit runs an admission, which determines when the dataset in info may start to vote. If info is
 // empty, admit sends INFO first.
-func (g *guard) admit(ctx context.Context, mode string, info infoReply) (refusal, err error) {
+func (g *Guard) admit(ctx context.Context, mode string, info infoReply) (refusal, err error) {
 	defer g.afterAdmission()
 	if g.settings.ReadOnly && mode != modeOperator {
 		mode = modeReadOnly
@@ -120,7 +135,7 @@ func (g *guard) admit(ctx context.Context, mode string, info infoReply) (refusal
 }
 
 // admitDataset is admit without the check for servers that have left a Redis Cluster.
-func (g *guard) admitDataset(
+func (g *Guard) admitDataset(
 	ctx context.Context, mode string, info infoReply,
 ) (refusal, err error) {
 	for range 3 { // the dataset can change between INFO and the admission
@@ -156,7 +171,7 @@ func (g *guard) admitDataset(
 		// Another member of a cluster would store this server's ID, and every client would wait.
 		batch := redisnode.Batch{WantReplication: true, OnlyAt: info.server,
 			Calls: g.admitCall(g.extraQuarantine(), sentMode, state, info.origin.process)}
-		if err := g.exec(ctx, &batch); err != nil {
+		if err := g.Exec(ctx, &batch); err != nil {
 			return nil, err
 		}
 		if redisnode.ParseReplication(batch.Replication).Identity == state.Identity {
@@ -171,7 +186,7 @@ func (g *guard) admitDataset(
 }
 
 // admitCall returns the one call of an admission's batch.
-func (g *guard) admitCall(
+func (g *Guard) admitCall(
 	extra time.Duration, mode string, state redisnode.Replication, process string,
 ) []redisnode.Call {
 	evicts := g.info.cached().details.Evicts
@@ -182,13 +197,13 @@ func (g *guard) admitCall(
 
 // readInfo sends INFO. It returns a refusal if the node was missing Redis replicas and nothing has
 // changed since. An admission would then be pointless.
-func (g *guard) readInfo(ctx context.Context, mode string) (info infoReply, refusal, err error) {
+func (g *Guard) readInfo(ctx context.Context, mode string) (info infoReply, refusal, err error) {
 	batch := redisnode.Batch{WantReplication: true}
 	wasMissing := mode == modeNormal && g.isMissingReplicas()
 	if wasMissing {
 		batch.Record = g.nodeKey
 	}
-	if err := g.exec(ctx, &batch); err != nil {
+	if err := g.Exec(ctx, &batch); err != nil {
 		return infoReply{}, nil, err
 	}
 	if wasMissing {
@@ -198,7 +213,7 @@ func (g *guard) readInfo(ctx context.Context, mode string) (info infoReply, refu
 }
 
 // isMissingReplicas reports whether the node's last refusal was a missingReplicasError.
-func (g *guard) isMissingReplicas() bool {
+func (g *Guard) isMissingReplicas() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	_, missing := g.refusal.(*missingReplicasError)
@@ -207,7 +222,7 @@ func (g *guard) isMissingReplicas() bool {
 
 // stillMissingReplicas returns a refusal if the batch shows the same dataset as before, still with
 // too few servers.
-func (g *guard) stillMissingReplicas(batch *redisnode.Batch) (refusal error) {
+func (g *Guard) stillMissingReplicas(batch *redisnode.Batch) (refusal error) {
 	state := redisnode.ParseReplication(batch.Replication)
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -221,12 +236,12 @@ func (g *guard) stillMissingReplicas(batch *redisnode.Batch) (refusal error) {
 // extraQuarantine returns how much longer than MaxTTL the quarantine lasts on a node that has or
 // had Redis replicas. It includes min-replicas-max-lag, for clients that rely on that setting and
 // do not count the servers.
-func (g *guard) extraQuarantine() time.Duration {
+func (g *Guard) extraQuarantine() time.Duration {
 	return max(g.info.cached().details.Lag-replicaGrace, 0) + promotionDelay
 }
 
 // handleAdmission processes the node's reply to an admission.
-func (g *guard) handleAdmission(
+func (g *Guard) handleAdmission(
 	ctx context.Context, mode string, info infoReply, state redisnode.Replication,
 	call *redisnode.Call,
 ) (refusal, err error) {
@@ -265,13 +280,13 @@ func (g *guard) handleAdmission(
 // isOlderDataset reports whether the address now leads to another server, or back to an earlier
 // one. After a restart the dataset is newer than the last admission; here it is older. Such a node
 // would vote, although it has missed the locks taken in between. Called with g.mu held.
-func (g *guard) isOlderDataset(id string, reply script.Reply) bool {
+func (g *Guard) isOlderDataset(id string, reply script.Reply) bool {
 	return g.lastID != "" && g.lastID != id && reply.Since <= g.repliedAt
 }
 
 // isSuperseded reports whether the reply is older than an operator's admission that the guard has
 // already stored. The two can be in flight at once. Called with g.mu held.
-func (g *guard) isSuperseded(id string, reply script.Reply, mode string) bool {
+func (g *Guard) isSuperseded(id string, reply script.Reply, mode string) bool {
 	age := g.repliedAt - reply.Time
 	// A zero from with a nonzero since is the mark of an operator's admission.
 	return mode == modeNormal && g.expectedID == id && g.since != 0 && g.from == 0 &&
@@ -280,7 +295,7 @@ func (g *guard) isSuperseded(id string, reply script.Reply, mode string) bool {
 
 // storeAdmission stores the reply to a successful admission. It returns a refusal if the node is
 // missing Redis replicas. Called with g.mu held.
-func (g *guard) storeAdmission(
+func (g *Guard) storeAdmission(
 	state redisnode.Replication, reply script.Reply, mode string, info infoReply,
 ) (refusal error) {
 	at := info.at
@@ -316,7 +331,7 @@ func (g *guard) storeAdmission(
 }
 
 // refuse stores and returns the reason why the node does not vote.
-func (g *guard) refuse(refusal error) error {
+func (g *Guard) refuse(refusal error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.refusal, g.contacted = refusal, true

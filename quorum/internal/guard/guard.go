@@ -1,4 +1,4 @@
-package member
+package guard
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
-// A guard is the restart guard of one node. A node that lost its data must not grant a lock that
-// another client still holds.
+// A Guard is the restart guard of one node. A node that lost its data must not grant a lock that
+// another client still holds. Its methods may be called concurrently.
 //
 // Each dataset has a replication ID, master_replid. The node's key ql:node records which ID the
 // data belongs to, and when the dataset may start to vote. A batch with guarded calls passes the
@@ -24,8 +24,9 @@ import (
 //
 // Without master_replid the guard uses a weaker ID: the run ID, or a constant. See limitationOf for
 // what the guard misses then, and admitWithoutInfo for nodes that refuse INFO.
-type guard struct {
+type Guard struct {
 	*link
+	index    int
 	info     *serverInfo
 	backoff  *backoff
 	notifier *notifier
@@ -34,9 +35,15 @@ type guard struct {
 	guardState
 }
 
-func newGuard(l *link, n *notifier, info *serverInfo) *guard {
-	g := &guard{link: l, info: info, notifier: n, backoff: &backoff{env: l.env, info: info}}
-	g.off, g.replicas.trusted = !l.settings.Guard, l.settings.TrustReplicas
+func newGuard(group *Group, node redisnode.Node, index int) *Guard {
+	env := group.env
+	g := &Guard{index: index, notifier: &notifier{settings: &env.settings, node: index}}
+	onStep := func(wallShift, limit time.Duration) { group.clocks.attributeStep(g, wallShift, limit) }
+	g.link = &link{env: env, node: node, clock: &nodeClock{env: env, onStep: onStep}}
+	g.info = &serverInfo{env: env, node: node, index: index, owners: &group.servers,
+		notifier: g.notifier}
+	g.backoff = &backoff{env: env, info: g.info}
+	g.off, g.replicas.trusted = !env.settings.Guard, env.settings.TrustReplicas
 	return g
 }
 
@@ -69,8 +76,9 @@ var (
 	errNotPrimary     = errors.New("not voting: it is a replica")
 )
 
-// run executes a batch. It voids the replies that do not count as votes.
-func (g *guard) run(ctx context.Context, batch *redisnode.Batch) error {
+// Run executes a batch, after a handshake if one is needed. It voids the replies that do not count
+// as votes. It blocks until the node has answered, and returns an error if the node did not.
+func (g *Guard) Run(ctx context.Context, batch *redisnode.Batch) error {
 	if err := g.runChecked(ctx, batch); err != nil {
 		return err
 	}
@@ -79,7 +87,7 @@ func (g *guard) run(ctx context.Context, batch *redisnode.Batch) error {
 
 // checkMigration restarts the quarantine if a reply says that a Redis Cluster is moving the keys to
 // another member. If the migration is abandoned, this server keeps its ID but lacks some keys.
-func (g *guard) checkMigration(ctx context.Context, batch *redisnode.Batch) error {
+func (g *Guard) checkMigration(ctx context.Context, batch *redisnode.Batch) error {
 	for i := range batch.Calls {
 		if !redisnode.IsMigrating(batch.Calls[i].Err) {
 			continue
@@ -94,15 +102,15 @@ func (g *guard) checkMigration(ctx context.Context, batch *redisnode.Batch) erro
 	return nil
 }
 
-// runChecked is run without the check for a migration.
-func (g *guard) runChecked(ctx context.Context, batch *redisnode.Batch) error {
+// runChecked is Run without the check for a migration.
+func (g *Guard) runChecked(ctx context.Context, batch *redisnode.Batch) error {
 	if !asksForVotes(batch) {
 		return g.execUnguarded(ctx, batch)
 	}
 	refusal := g.backoff.refusalErr()
 	if refusal == nil {
 		var err error
-		if refusal, err = g.handshake(ctx); err != nil {
+		if refusal, err = g.Handshake(ctx); err != nil {
 			return err
 		}
 		if refusal != nil {
@@ -115,7 +123,7 @@ func (g *guard) runChecked(ctx context.Context, batch *redisnode.Batch) error {
 	id, off := g.expected()
 	var err error
 	if off {
-		err = g.exec(ctx, batch)
+		err = g.Exec(ctx, batch)
 	} else if err = g.execGuarded(ctx, batch, id); err == nil {
 		err = g.readmitAndRetry(ctx, batch)
 	}
@@ -129,7 +137,7 @@ func (g *guard) runChecked(ctx context.Context, batch *redisnode.Batch) error {
 }
 
 // expected returns the ID of the dataset that votes must come from, and whether the guard is off.
-func (g *guard) expected() (id string, off bool) {
+func (g *Guard) expected() (id string, off bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.expectedID, g.off
@@ -137,9 +145,9 @@ func (g *guard) expected() (id string, off bool) {
 
 // execGuarded executes a batch. The replies to its guarded calls count only if the INFO after them
 // shows the dataset with this ID.
-func (g *guard) execGuarded(ctx context.Context, batch *redisnode.Batch, id string) error {
+func (g *Guard) execGuarded(ctx context.Context, batch *redisnode.Batch, id string) error {
 	g.requestInfo(batch, id)
-	if err := g.exec(ctx, batch); err != nil {
+	if err := g.Exec(ctx, batch); err != nil {
 		return err
 	}
 	refusal, outdated := g.checkReplication(batch, id)
@@ -159,7 +167,7 @@ func (g *guard) execGuarded(ctx context.Context, batch *redisnode.Batch, id stri
 
 // admitFor runs an admission that decides whether the replies of a batch count. They do not if the
 // admission reached another dataset, because the node has moved to another server in between.
-func (g *guard) admitFor(ctx context.Context, batch *redisnode.Batch) (refusal, err error) {
+func (g *Guard) admitFor(ctx context.Context, batch *redisnode.Batch) (refusal, err error) {
 	if refusal, err = g.admit(ctx, modeNormal, infoOf(batch)); refusal != nil || err != nil {
 		return refusal, err
 	}
@@ -174,7 +182,7 @@ func (g *guard) admitFor(ctx context.Context, batch *redisnode.Batch) (refusal, 
 
 // requestInfo makes a batch expect the dataset with this ID. The batch then also reads the node's
 // current ID and its recorded number of servers.
-func (g *guard) requestInfo(batch *redisnode.Batch, id string) {
+func (g *Guard) requestInfo(batch *redisnode.Batch, id string) {
 	batch.Identity, batch.WantReplication = id, true
 	if !g.settings.TrustReplicas {
 		batch.Record = g.nodeKey
@@ -183,7 +191,7 @@ func (g *guard) requestInfo(batch *redisnode.Batch, id string) {
 
 // checkReplication returns and stores the reason why the dataset in the batch's INFO may not vote.
 // outdated means that the number of servers recorded in ql:node must be updated.
-func (g *guard) checkReplication(
+func (g *Guard) checkReplication(
 	batch *redisnode.Batch, id string,
 ) (refusal error, outdated bool) {
 	state := redisnode.ParseReplication(batch.Replication)
@@ -210,7 +218,7 @@ func (g *guard) checkReplication(
 
 // votedEarly reports whether the node voted although this client believes it to be in quarantine.
 // This means that an operator has admitted the node.
-func (g *guard) votedEarly(batch *redisnode.Batch) bool {
+func (g *Guard) votedEarly(batch *redisnode.Batch) bool {
 	g.mu.Lock()
 	err := g.replicas.checkHeldKeys(batch.Sent)
 	g.mu.Unlock()
@@ -226,7 +234,7 @@ func (g *guard) votedEarly(batch *redisnode.Batch) bool {
 //
 // It also corrects an admission that lies in the node's future, because the node's clock was set
 // back.
-func (g *guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) error {
+func (g *Guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) error {
 	var retry []int
 	inFuture, changed := false, false
 	for i := range batch.Calls {
@@ -251,7 +259,7 @@ func (g *guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) err
 	}
 	var refusal, err error
 	if changed { // it may even be another server
-		refusal, err = g.handshake(ctx)
+		refusal, err = g.Handshake(ctx)
 	} else {
 		refusal, err = g.admit(ctx, modeNormal, infoOf(batch))
 	}
@@ -269,7 +277,7 @@ func (g *guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) err
 }
 
 // retryCalls executes some calls of a batch again, on the dataset with this ID.
-func (g *guard) retryCalls(
+func (g *Guard) retryCalls(
 	ctx context.Context, batch *redisnode.Batch, indexes []int, id string,
 ) error {
 	subset := redisnode.Batch{}
@@ -287,17 +295,17 @@ func (g *guard) retryCalls(
 	return err
 }
 
-// errSkipped marks calls that were not sent because the node does not vote.
-var errSkipped = errors.New("not sent")
+// ErrSkipped marks calls that were not sent because the node does not vote.
+var ErrSkipped = errors.New("not sent")
 
-// A skippedError is a refusal that also matches errSkipped.
+// A skippedError is a refusal that also matches ErrSkipped.
 type skippedError struct{ refusal error }
 
 func (e *skippedError) Error() string   { return e.refusal.Error() }
-func (e *skippedError) Unwrap() []error { return []error{e.refusal, errSkipped} }
+func (e *skippedError) Unwrap() []error { return []error{e.refusal, ErrSkipped} }
 
 // execSkippingVotes fails the guarded calls of a batch with the refusal, and executes the others.
-func (g *guard) execSkippingVotes(
+func (g *Guard) execSkippingVotes(
 	ctx context.Context, batch *redisnode.Batch, refusal error,
 ) error {
 	subset := redisnode.Batch{}
@@ -322,7 +330,7 @@ func (g *guard) execSkippingVotes(
 
 // execUnguarded executes a batch without guarded calls. It still checks the replies that rely on a
 // held key, such as the reply to an extend.
-func (g *guard) execUnguarded(ctx context.Context, batch *redisnode.Batch) error {
+func (g *Guard) execUnguarded(ctx context.Context, batch *redisnode.Batch) error {
 	g.mu.Lock()
 	check := !g.off && !g.replicas.trusted && slices.ContainsFunc(batch.Calls,
 		func(c redisnode.Call) bool { return c.Command.Script.NeedsKey })
@@ -332,7 +340,7 @@ func (g *guard) execUnguarded(ctx context.Context, batch *redisnode.Batch) error
 		batch.Identity = noInfoID
 	}
 	g.mu.Unlock()
-	if err := g.exec(ctx, batch); err != nil || !check {
+	if err := g.Exec(ctx, batch); err != nil || !check {
 		return err
 	}
 	return g.checkHeldKeys(ctx, batch)
@@ -350,6 +358,11 @@ func asksForVotes(b *redisnode.Batch) bool {
 		}
 	}
 	return false
+}
+
+// refusesWrites reports whether err is the reply of a node that is up but refuses all writes.
+func refusesWrites(err error) bool {
+	return err != nil && redisnode.HasCode(err, "OOM", "MISCONF", "NOREPLICAS", "CLUSTERDOWN")
 }
 
 // writeRefusal returns the node's error if a guarded call failed because the node refuses writes.

@@ -1,0 +1,68 @@
+package guard
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+)
+
+// A link executes batches on one node, outside the queues and the restart guard.
+type link struct {
+	*env
+	node  redisnode.Node
+	clock *nodeClock
+
+	errorReply atomic.Bool // see SawErrorReply
+}
+
+// Exec sends a batch to the node once, and samples the node's clock from the replies. It checks no
+// votes. It recovers from panics, because an application's client can have its own hooks.
+func (l *link) Exec(ctx context.Context, batch *redisnode.Batch) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("the node's client panicked: %v", p)
+		}
+	}()
+	for i := range batch.Calls {
+		batch.Calls[i].Reply, batch.Calls[i].Err, batch.Calls[i].Void = "", nil, false
+	}
+	batch.Sent = l.now()
+	if batch.Identity == noInfoID {
+		err = l.execNoInfo(ctx, batch)
+	} else {
+		err = l.node.Exec(ctx, batch)
+	}
+	if err = redisnode.AsTimeout(err); err == nil {
+		stepped := l.clock.sample(batch, batch.Sent, l.now(), redisnode.IsTestServer(l.node))
+		batch.Stepped = batch.Stepped || stepped
+		for i := range batch.Calls {
+			if batch.Calls[i].Err != nil {
+				l.errorReply.Store(true)
+			}
+		}
+	}
+	return err
+}
+
+// SawErrorReply reports whether any call has failed on the node since the previous SawErrorReply.
+func (l *link) SawErrorReply() bool { return l.errorReply.Swap(false) }
+
+// execNoInfo executes a batch on a node that refuses INFO. It replaces the key ql:node with
+// ql:noinfo, and makes up the reply to INFO.
+func (l *link) execNoInfo(ctx context.Context, batch *redisnode.Batch) error {
+	part, key := *batch, l.commands.Keys.NoInfo()
+	part.Calls, part.WantReplication, part.Record = slices.Clone(batch.Calls), false, ""
+	for i, c := range batch.Calls {
+		part.Calls[i].Command = c.Command.WithKey(l.nodeKey, key)
+	}
+	err := l.node.Exec(ctx, &part)
+	for i, c := range part.Calls {
+		batch.Calls[i].Reply, batch.Calls[i].Err = c.Reply, c.Err
+		batch.Calls[i].Repeated = c.Repeated
+	}
+	batch.Replication, batch.ReplicationErr = noInfoReply, nil
+	return err
+}

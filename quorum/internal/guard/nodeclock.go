@@ -1,0 +1,122 @@
+package guard
+
+import (
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// A nodeClock tracks the clock of one node.
+type nodeClock struct {
+	*env
+	onStep func(wallShift, limit time.Duration) // see clockWatch.attributeStep
+
+	mu         sync.Mutex    // guards the fields below
+	skew       vote.Skew     // the node's clock relative to the local monotonic clock
+	step       time.Duration // the last step, unless it was attributed to the local clock
+	stepAt     clock.Reading // when the step was detected
+	beforeStep time.Duration // the time of the sample before that, by the local monotonic clock
+}
+
+// sample reads the node's time from the first reply in the batch that has it. It reports whether
+// the node's clock was stepped, now or recently. That never applies to a test server.
+func (c *nodeClock) sample(
+	batch *redisnode.Batch, sent, received clock.Reading, testServer bool,
+) (stepped bool) {
+	var nodeTime time.Duration
+	for i := range batch.Calls {
+		call := &batch.Calls[i]
+		if call.Err == nil && call.Command.Script.Timed {
+			nodeTime = script.NodeTime(call.Reply)
+			break
+		}
+	}
+	if nodeTime == 0 {
+		return false
+	}
+	settings := &c.settings
+	limit := vote.StepLimit(settings.MaxTTL, settings.DriftFactor)
+	sample := vote.Sighting{Node: nodeTime, Sent: sent.Mono, Received: received.Mono,
+		Own: received.Wall - received.Mono}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	before := c.skew
+	skew, step := before.Next(sample, limit, vote.SlewRate(settings.DriftFactor))
+	c.skew = skew
+	if !settings.Guard || testServer {
+		return false // there is no quarantine, but Offset still needs the skew
+	}
+	if step == 0 {
+		return c.left(received) > 0
+	}
+	c.step, c.stepAt, c.beforeStep = step, received, before.At
+	go c.onStep(sample.Own-before.Own, limit)
+	return true
+}
+
+// offset returns the node's wall clock minus the local one, if that is known.
+func (c *nodeClock) offset(now clock.Reading) (offset time.Duration, known bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.skew.Known {
+		return 0, false
+	}
+	return c.skew.Middle() - (now.Wall - now.Mono), true
+}
+
+// quarantineLeft returns how much longer the node may not vote because its clock was stepped.
+func (c *nodeClock) quarantineLeft(now clock.Reading) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.left(now)
+}
+
+// left is quarantineLeft with c.mu held.
+func (c *nodeClock) left(now clock.Reading) time.Duration {
+	if c.step == 0 {
+		return 0
+	}
+	return max(0, c.commands.LargestMaxTTL()-now.Since(c.stepAt))
+}
+
+// stepError returns the refusal of a node whose clock was stepped.
+func (c *nodeClock) stepError() error {
+	return &WaitError{Left: c.quarantineLeft(c.now()), Stepped: true}
+}
+
+// lastStep returns the size of the node's last clock step, and when it was detected.
+func (c *nodeClock) lastStep() (step time.Duration, at clock.Reading) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.step, c.stepAt
+}
+
+// matchesStep reports whether the node's last step is about as large as the given one. Called with
+// c.mu held.
+func (c *nodeClock) matchesStep(step, limit time.Duration) bool {
+	return vote.Together([]time.Duration{c.step}, step, limit) == 1
+}
+
+// compareStep reports whether the node recently showed a step of this size, and whether its last
+// sample is older than at.
+func (c *nodeClock) compareStep(step, limit time.Duration, at clock.Reading) (same, silent bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.left(c.now()) > 0 && c.matchesStep(step, limit), c.skew.Known && c.skew.At < at.Mono
+}
+
+// clearStep forgets the node's last step if it has this size, and the sample before it is older
+// than before. It reports whether it did.
+func (c *nodeClock) clearStep(step, limit, before time.Duration) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.beforeStep >= before || !c.matchesStep(step, limit) {
+		return false
+	}
+	c.step = 0
+	return true
+}

@@ -1,0 +1,91 @@
+package guard
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+)
+
+// A NodeReport describes the state of a node.
+type NodeReport struct {
+	redisnode.ServerInfo
+	Latency   time.Duration
+	Offset    time.Duration // the node's wall clock minus the local one
+	VotesFrom time.Time     // by the node's clock; zero if an operator admitted it, or with no guard
+	MaxTTL    time.Duration // the largest among the node's clients; 0 if unknown, or with no guard
+	GuardOff  bool
+	Warnings  []string
+	Err       error // why the node does not answer, or does not vote
+	Reachable bool
+	Joining   bool // it is in Settings.Joining; Err then says so
+}
+
+var errNotContacted = errors.New("has not answered yet")
+
+// CachedReport is like Report, with the refusal of earlier handshakes or else with writeErr.
+func (g *Guard) CachedReport(writeErr error) NodeReport {
+	g.mu.Lock()
+	server := g.info.cached()
+	contacted := server.known && (g.contacted || g.off)
+	refusal := cmp.Or(server.refusal, g.refusal, writeErr)
+	g.mu.Unlock()
+	if refusal == nil && !contacted {
+		return NodeReport{Err: errNotContacted}
+	}
+	return g.Report(refusal)
+}
+
+// Report returns the state of a reachable node that gave this refusal, or none. It sends nothing.
+func (g *Guard) Report(refusal error) NodeReport {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	r, now := NodeReport{Reachable: true}, g.now()
+	r.ServerInfo, r.Warnings, r.GuardOff = g.info.cached().details, g.warnings(), g.off || g.noInfo
+	r.Err, r.MaxTTL = refusal, g.maxTTL
+	r.Server = g.lastServer()
+	r.Offset, _ = g.clock.offset(now)
+	if !g.off && g.from != 0 {
+		end := g.quarantineEnd(g.since, g.from, g.maxTTL)
+		r.VotesFrom = time.Unix(0, int64(end))
+		if left := end - (now.Wall + r.Offset); left > 0 && r.Err == nil {
+			r.Err = g.newWaitError(left)
+		}
+	}
+	if r.Err == nil && r.GoodReplicas < r.MinReplicas {
+		r.Err = fmt.Errorf("not voting: it refuses writes because min-replicas-to-write is %d and"+
+			" only %d of its Redis replicas answer", r.MinReplicas, r.GoodReplicas)
+	}
+	if left := g.clock.quarantineLeft(now); r.Err == nil && left > 0 {
+		r.Err = &WaitError{Left: left, Stepped: true}
+	}
+	return r
+}
+
+// lastServer returns the address of the server that has the node's dataset, if the node can move
+// between servers. An admission can find a new server before serverInfo does. Called with g.mu
+// held.
+func (g *Guard) lastServer() string {
+	server := g.info.cached()
+	if g.server != "" && !g.off && server.refusal == nil {
+		return g.server
+	}
+	return server.details.Server
+}
+
+// FailureReport returns the report of a node that cannot be reached.
+func (g *Guard) FailureReport(err error) NodeReport {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return NodeReport{Err: err, ServerInfo: redisnode.ServerInfo{
+		FollowsSlot: g.info.cached().details.FollowsSlot, Server: g.lastServer()}}
+}
+
+// WasAdmitted reports whether the guard has seen its record on the node.
+func (g *Guard) WasAdmitted() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.lastID != "" && !g.off
+}

@@ -1,0 +1,52 @@
+package guard
+
+import (
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// Settings configure a client's use of its nodes. Package redlock validates them and fills in the
+// defaults. Each callback may be nil.
+type Settings struct {
+	NodeTimeout time.Duration // how long one node may take to answer
+	MaxTTL      time.Duration // the longest TTL that a lock may have
+	DriftFactor float64       // how fast clocks may drift or be corrected
+	Prefix      string        // of all keys
+	Clock       clock.Clock
+
+	// MaxNodeTimeout, if it is above NodeTimeout, replaces that timeout for distant nodes.
+	MaxNodeTimeout time.Duration
+
+	// Guard enables the restart guard: a node that lost its data does not vote for MaxTTL.
+	Guard bool
+
+	// TrustReplicas lets a node vote however many of its Redis replicas are connected.
+	TrustReplicas bool
+
+	// TrustAOF lets a server that syncs each write to disk vote at once after a restart.
+	TrustAOF bool
+
+	// ReadOnly keeps the handshake from writing to a node. Inspecting a restarted node then does
+	// not start its quarantine.
+	ReadOnly bool
+
+	// Joining holds the nodes that count towards the size of a majority, but are never contacted.
+	// The other nodes must be a majority. Every request to a joining node fails.
+	Joining vote.Set
+
+	// OnLocalClockStep is called when this machine's clocks were paused for d, as when the machine
+	// is suspended.
+	OnLocalClockStep func(d time.Duration)
+
+	// Warn is called with a warning about a node, once for each text.
+	Warn func(node int, text string)
+
+	// OnHandshake is called after the first handshake with a node, and again whenever the node
+	// enters a new quarantine. left is the time until the node votes.
+	OnHandshake func(node int, left time.Duration, first bool)
+
+	// OnHealthChange is called when a node starts to fail, and with a nil error when it recovers.
+	OnHealthChange func(node int, err error)
+}
