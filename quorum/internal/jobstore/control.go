@@ -9,6 +9,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
 // ErrControlsFull says that a node refused a pause or a request, because it has too many of them.
@@ -20,7 +21,7 @@ const maxControlsPerWrite = 128
 // PollControls reads each node's clock and the stamp of its control records, and renews their TTL.
 // It sends one short message to each node. It blocks and fails as ReadTicks does.
 func (s *Store) PollControls(ctx context.Context) (ledger.Controls, []NodeErr, error) {
-	return s.controls(ctx, s.commands.PollControls(), false)
+	return s.controls(ctx, s.commands.PollControls(), member.Light)
 }
 
 // ReadControls reads the control records with the given keys from every node, or all records if
@@ -28,7 +29,11 @@ func (s *Store) PollControls(ctx context.Context) (ledger.Controls, []NodeErr, e
 func (s *Store) ReadControls(
 	ctx context.Context, keys ...script.ControlKey,
 ) (ledger.Controls, []NodeErr, error) {
-	return s.controls(ctx, s.commands.GetControls(keys), len(keys) == 0)
+	kind := member.Light
+	if len(keys) == 0 {
+		kind = member.Heavy
+	}
+	return s.controls(ctx, s.commands.GetControls(keys), kind)
 }
 
 // WriteControls writes control records to every node. A node keeps its stored value if that is
@@ -56,7 +61,7 @@ func (s *Store) writeControls(
 	}
 	errs, err = s.all(ctx, func(ctx context.Context, node int) (full error) {
 		for _, write := range writes {
-			reply, err := s.control(ctx, node, write, false)
+			reply, err := s.control(ctx, node, write, member.Light)
 			if err != nil {
 				return err
 			}
@@ -90,13 +95,13 @@ func (s *Store) ReadAnswer(ctx context.Context, req script.Control) ledger.Answe
 	return ledger.DecideAnswerWhileJoining(req, jobs, s.joining, commitTime)
 }
 
-// controls sends a command of control.lua to every node. heavy says that the reply can be large.
+// controls sends a command of control.lua to every node.
 func (s *Store) controls(
-	ctx context.Context, c *redisnode.Command, heavy bool,
+	ctx context.Context, c *redisnode.Command, kind member.ReadKind,
 ) (all ledger.Controls, errs []NodeErr, err error) {
 	all = make(ledger.Controls, len(s.nodes))
 	errs, err = s.all(ctx, func(ctx context.Context, node int) error {
-		reply, err := s.control(ctx, node, c, heavy)
+		reply, err := s.control(ctx, node, c, kind)
 		if err == nil {
 			all[node] = &reply
 		}
@@ -108,10 +113,9 @@ func (s *Store) controls(
 // control sends a command of control.lua to one node. Writes use the read queue too: they need no
 // order and no vote, and a repair of many records must not delay ticks.
 func (s *Store) control(
-	ctx context.Context, node int, c *redisnode.Command, heavy bool,
+	ctx context.Context, node int, c *redisnode.Command, kind member.ReadKind,
 ) (script.Controls, error) {
-	const urgent = true
-	reply, err := s.group.Read(ctx, node, c, heavy, urgent)
+	reply, err := s.group.Read(ctx, node, c, kind|member.Urgent)
 	if err != nil {
 		return script.Controls{}, err
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/internal/member"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -64,7 +65,7 @@ func (s *Store) addListings(ctx context.Context, node int, jobs map[string]listi
 	}
 	for names := range slices.Chunk(lacking, maxControlsPerWrite) {
 		write := s.commands.AddJobs(names, func(name string) int64 { return jobs[name].seen })
-		if _, err := s.control(ctx, node, write, false); err != nil {
+		if _, err := s.control(ctx, node, write, member.Light); err != nil {
 			return err
 		}
 	}

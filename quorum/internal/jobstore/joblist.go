@@ -13,6 +13,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
 const (
@@ -43,7 +44,6 @@ func (s *Store) JobNames(
 	var mu sync.Mutex // guards seen
 	controls := make(ledger.Controls, len(s.nodes))
 	errs, err = s.all(ctx, func(ctx context.Context, node int) error {
-		const heavy = true
 		err := s.listJobs(ctx, node, maxJobList, func(page []script.ListedJob) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -57,7 +57,7 @@ func (s *Store) JobNames(
 			return err
 		}
 		// Damaged control records must not hide the list.
-		if read, err := s.control(ctx, node, s.commands.GetControls(nil), heavy); err == nil {
+		if read, err := s.control(ctx, node, s.commands.GetControls(nil), member.Heavy); err == nil {
 			controls[node] = &read
 		}
 		return nil
@@ -108,9 +108,8 @@ func countUnanswered(errs []NodeErr) (n int) {
 func (s *Store) listJobs(
 	ctx context.Context, node, limit int, take func([]script.ListedJob),
 ) error {
-	const heavy, urgent = true, false
 	for after := (script.ListedJob{}); limit > 0; {
-		reply, err := s.group.Read(ctx, node, s.commands.ListJobs(after), heavy, urgent)
+		reply, err := s.group.Read(ctx, node, s.commands.ListJobs(after), member.Heavy)
 		if err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
 // ReadJob reads the newest ticks of a job, and older unfinished ticks, from every node. It blocks
@@ -65,15 +66,17 @@ const maxLightTicks = 8
 func (s *Store) ticks(
 	ctx context.Context, order readOrder, job string, newest int, further string,
 ) (jobs []*script.Job, errs []NodeErr, err error) {
-	key := s.commands.Keys.ClaimLock(job)
+	key, kind := s.commands.Keys.ClaimLock(job), member.Urgent
 	if order == afterResults {
-		key = s.commands.Keys.Job(job)
+		key, kind = s.commands.Keys.Job(job), member.Light
 	}
 	read := s.commands.ReadTicks(key, job, newest, further)
-	heavy := newest > maxLightTicks || further == "open"
+	if newest > maxLightTicks || further == "open" {
+		kind |= member.Heavy
+	}
 	jobs = make([]*script.Job, len(s.nodes))
 	errs, err = s.all(ctx, func(ctx context.Context, node int) error {
-		reply, err := s.group.Read(ctx, node, read, heavy, order == afterClaims)
+		reply, err := s.group.Read(ctx, node, read, kind)
 		if err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
+	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
 // JoinRoster lists a replica on every node for lifetime, with the summary of its jobs. It returns
@@ -16,12 +17,11 @@ import (
 func (s *Store) JoinRoster(
 	ctx context.Context, id, summary string, lifetime time.Duration,
 ) (others map[string]string, answered bool) {
-	const heavy, urgent = true, true
 	join := s.commands.Roster(id, summary, lifetime)
 	others, listed := make(map[string]string), make(map[string]int)
 	var mu sync.Mutex // guards both maps
 	errs, _ := s.all(ctx, func(ctx context.Context, node int) error {
-		reply, err := s.group.Read(ctx, node, join, heavy, urgent)
+		reply, err := s.group.Read(ctx, node, join, member.Heavy|member.Urgent)
 		mu.Lock()
 		defer mu.Unlock()
 		for line := range strings.SplitSeq(reply, "\n") {
@@ -48,9 +48,11 @@ type TickID = command.TickID
 func (s *Store) Peek(
 	ctx context.Context, node int, ticks []TickID, locks bool,
 ) ([]script.Peek, error) {
-	const urgent = true
-	heavy := len(ticks) > maxLightTicks
-	reply, err := s.group.Read(ctx, node, s.commands.Peek(ticks, locks), heavy, urgent)
+	kind := member.Urgent
+	if len(ticks) > maxLightTicks {
+		kind |= member.Heavy
+	}
+	reply, err := s.group.Read(ctx, node, s.commands.Peek(ticks, locks), kind)
 	if err != nil {
 		return nil, err
 	}

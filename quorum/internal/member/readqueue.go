@@ -55,17 +55,26 @@ type readQueue struct {
 	pinging        bool      // see pingAfterFailure
 }
 
-// Read sends a read to a node and waits for the reply, or until ctx ends. heavy says that the reply
-// can be large, and urgent that the read goes before other reads.
+// A ReadKind is a set of flags that say how a read is queued.
+type ReadKind uint8
+
+// The kinds of reads. Urgent combines with the others.
+const (
+	Light  ReadKind = 0      // the reply is short
+	Heavy  ReadKind = 1 << 0 // the reply can be large
+	Urgent ReadKind = 1 << 1 // the read goes before those without this flag
+)
+
+// Read sends a read to a node and waits for the reply, or until ctx ends.
 //
 // The node gets the read after all earlier requests about its key; later requests do not wait for
 // the read. The read times out when the node has answered no read for NodeTimeout, so waiting
 // behind other reads is not a failure.
 func (g *Group) Read(
-	ctx context.Context, node int, command *redisnode.Command, heavy, urgent bool,
+	ctx context.Context, node int, command *redisnode.Command, kind ReadKind,
 ) (reply string, err error) {
-	r := &readRequest{Request: Request{command: command}, weight: 1, urgent: urgent}
-	if heavy {
+	r := &readRequest{Request: Request{command: command}, weight: 1, urgent: kind&Urgent != 0}
+	if kind&Heavy != 0 {
 		r.weight = heavyRead
 	}
 	return g.members[node].reads.read(ctx, r)
