@@ -113,7 +113,7 @@ var ledgerMutants = []Mutant{
 	{
 		Name:    "a result on one node is not enough",
 		Rule:    "a history survives the restart of any minority of the nodes",
-		File:    "internal/ledger/history.go",
+		File:    "internal/ledger/merger.go",
 		Old:     "\tif nodes > 0 {",
 		New:     "\tif nodes > 1 {",
 		Package: "./internal/ledger",
@@ -122,7 +122,7 @@ var ledgerMutants = []Mutant{
 	{
 		Name:    "lost records count as missed ticks",
 		Rule:    "a tick is missed only if a majority has data for its time",
-		File:    "internal/ledger/history.go",
+		File:    "internal/ledger/merger.go",
 		Old:     "Knows: hasData ||",
 		New:     "Knows: hasData || true ||",
 		Package: "./internal/ledger",
@@ -131,7 +131,7 @@ var ledgerMutants = []Mutant{
 	{
 		Name:    "the result of an older claim counts",
 		Rule:    "of several results, that of the newest claim counts",
-		File:    "internal/ledger/history.go",
+		File:    "internal/ledger/merger.go",
 		Old:     "result.Fencing < found.Fencing",
 		New:     "false",
 		Package: "./internal/ledger",
@@ -140,7 +140,7 @@ var ledgerMutants = []Mutant{
 	{
 		Name:    "all unfinished runs count as running",
 		Rule:    "only the newest unfinished run can hold the run lock",
-		File:    "internal/ledger/history.go",
+		File:    "internal/ledger/merger.go",
 		Old:     "case m.runningTicks[tick.Replica] == tick.At.UnixMilli(),",
 		New:     "case m.runningTicks[tick.Replica] != 0,",
 		Package: "./internal/ledger",
@@ -158,7 +158,7 @@ var ledgerMutants = []Mutant{
 	{
 		Name:    "a truncated list counts as complete",
 		Rule:    "a tick that a node did not list is missing only if it listed older ones",
-		File:    "internal/ledger/history.go",
+		File:    "internal/ledger/nodehistory.go",
 		Old:     "\t\tif i+1 == newest {",
 		New:     "\t\tif i < 0 {",
 		Package: "./internal/ledger",

@@ -213,7 +213,7 @@ var protocolMutants = []Mutant{
 	{
 		Name:    "Q17 shows a rerun tick as missed",
 		Rule:    "a tick with a floor is taken",
-		File:    "internal/ledger/history.go",
+		File:    "internal/ledger/merger.go",
 		Old:     "m.floors[at]; floor > 0 &&",
 		New:     "m.floors[at]; false &&",
 		Package: "./internal/ledger",

@@ -1,0 +1,268 @@
+package ledger
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// statusByOutcome maps the outcome of a finished run to the status of its tick.
+var statusByOutcome = map[string]Status{script.OutcomeOK: StatusDone,
+	script.OutcomeFail: StatusFailed,
+	script.OutcomeEnd:  StatusTaken, script.OutcomeSkip: StatusSkipped}
+
+// defaultGrace is the Grace assumed for a job without a stored schedule.
+const defaultGrace = 30 * time.Second
+
+// runLockDelay is the longest expected gap between a tick's claim and its run lock.
+const runLockDelay = 5 * time.Second
+
+// A merger computes the status of single ticks from the histories of all nodes.
+type merger struct {
+	nodes        []nodeHistory
+	schedule     script.StoredSchedule
+	requested    []int64
+	runningTicks map[string]int64 // by replica: the tick for which it holds the run lock
+	floors       map[int64]uint64 // see rerunFloors
+}
+
+// mayBeReplaced reports whether a status may stem from nodes that missed a rerun, while the nodes
+// that had the rerun have pruned the tick or left it out of their replies. Silent or restarted
+// nodes may have had the rerun too, but alone they hide no result.
+func (m *merger) mayBeReplaced(tick TickStatus) bool {
+	switch tick.Status {
+	case StatusFailed, StatusLost, StatusMissed, StatusSkipped, StatusPaused:
+	default: // Rerun refuses all other ticks
+		return false
+	}
+	at, dropped, unread := tick.At.UnixMilli(), 0, 0
+	for _, n := range m.nodes {
+		switch t := n.ticks[at]; {
+		case t.Record.Owner != "" || t.Result.Owner != "":
+		case n.Job == nil:
+			unread++
+		case at <= n.PrunedUpTo, at <= n.omittedUpTo && !slices.Contains(m.requested, at):
+			dropped++ // even if it has restarted since the tick: a rerun may have followed that
+		case n.Since.Milliseconds() >= at:
+			unread++
+		}
+	}
+	return dropped > 0 && dropped+unread >= vote.Majority(len(m.nodes))
+}
+
+// isUnservedRequest reports whether a status stems only from a manual run whose commit has not
+// reached a majority. Nothing was scheduled at that time, so nothing was missed.
+func (m *merger) isUnservedRequest(tick TickStatus) bool {
+	return tick.Token == 0 && (tick.Status == StatusMissed || tick.Status == StatusOpen) &&
+		slices.ContainsFunc(m.nodes, func(n nodeHistory) bool {
+			return IsManual(n.ticks[tick.At.UnixMilli()].Record.Owner)
+		})
+}
+
+// status returns the status of the tick scheduled at the given time, in ms.
+func (m *merger) status(at int64) TickStatus {
+	tick := TickStatus{At: time.UnixMilli(at).UTC()}
+	finished, nodes := m.newestResult(at, func(t script.Tick) (found script.RunResult) {
+		if _, known := statusByOutcome[t.Result.Outcome]; known {
+			found = t.Result
+		}
+		return found
+	})
+	if nodes > 0 {
+		tick.Status, tick.Nodes = statusByOutcome[finished.Outcome], nodes
+		tick.Attempt, tick.Token = finished.Attempt, finished.Fencing
+		if tick.setOwner(finished.Owner); tick.Status != StatusSkipped {
+			tick.Began, tick.Took, tick.Err = finished.Began, finished.Took, finished.Err
+		} else if finished.Err == script.StatePause {
+			tick.Status, tick.Replica = StatusPaused, ""
+		}
+		return tick
+	}
+	if retry, nodes := m.newestResult(at, script.Tick.LastAttempt); nodes > 0 {
+		tick.Replica, tick.Attempt, tick.Token, tick.Nodes = vote.Identity(retry.Owner), retry.Attempt,
+			retry.Fencing, nodes
+		tick.hasCheckpoint = HasCheckpoint(retry.Owner)
+		m.fillCommitted(&tick, script.StateTry)
+	} else {
+		m.fillFromRecords(&tick, at)
+	}
+	if slices.ContainsFunc(m.nodes, func(n nodeHistory) bool {
+		return n.ticks[at].Result.Outcome == script.OutcomeLost
+	}) {
+		tick.Status = StatusLost // even if the nodes have lost the tick records
+	}
+	return tick
+}
+
+// newestResult returns the tick's run result with the largest fencing token, and the number of
+// nodes that have it. resultOf selects the result to consider on each node.
+func (m *merger) newestResult(
+	at int64, resultOf func(script.Tick) script.RunResult,
+) (found script.RunResult, nodes int) {
+	for _, n := range m.nodes {
+		switch result := resultOf(n.ticks[at]); {
+		case result.Owner == "", result.Fencing < found.Fencing:
+		case result.Fencing > found.Fencing:
+			found, nodes = result, 1
+		default:
+			found, nodes = result, nodes+1
+		}
+	}
+	return found, nodes
+}
+
+// fillFromRecords sets the status of a tick that has tick records only.
+func (m *merger) fillFromRecords(tick *TickStatus, at int64) {
+	reads := make([]vote.Read, len(m.nodes))
+	for i, n := range m.nodes {
+		if n.Job == nil {
+			continue
+		}
+		t := n.ticks[at]
+		hasData := at > n.dataSince && (at > n.omittedUpTo || slices.Contains(m.requested, at))
+		// A reader holds no claim, so every node that answered counts as read.
+		reads[i] = vote.Read{Answered: true, Granted: true, Knows: hasData || t.Record.Owner != "",
+			Owner: t.Record.Owner, State: t.Record.State}
+	}
+	verdict, owner, _ := vote.DecideTick(reads, noneIsOurs)
+	state := ""
+	for i, r := range reads {
+		switch {
+		case r.Owner == owner && owner != "":
+			tick.Nodes++
+			tick.Token = m.nodes[i].ticks[at].Record.Fencing
+			state = cmp.Or(closingState(r.State), closingState(state), r.State)
+		case verdict == vote.TickFree && r.Knows && r.Owner == "":
+			tick.Nodes++
+		}
+	}
+	if floor := m.floors[at]; floor > 0 && (verdict != vote.TickTaken || tick.Token < floor) {
+		m.fillFromFloor(tick, at, floor)
+		return
+	}
+	tick.setOwner(owner)
+	if verdict == vote.TickUndecided && script.PromisesResult(state) &&
+		m.runningTicks[tick.Replica] == at {
+		verdict = vote.TickTaken // some nodes lost the tick record, but the run lock is held
+	}
+	switch verdict {
+	case vote.TickTaken:
+		tick.Attempt, _ = parseRerun(owner)
+		m.fillCommitted(tick, state)
+		if tick.Status == StatusMissed {
+			tick.Cause = causeOf(owner, at)
+		}
+	case vote.TickUndecided:
+		if owner == "" {
+			tick.Nodes = countNodesWithoutData(reads)
+		}
+	case vote.TickFree:
+		tick.Status = StatusMissed
+		if grace := cmp.Or(m.schedule.Grace, defaultGrace); m.now() <= tick.At.Add(grace).UnixMilli() {
+			tick.Status = StatusOpen
+		}
+	}
+}
+
+// fillFromFloor sets the status of a tick that was taken with the fencing token floor, although no
+// majority shows that record. A rerun may have overwritten it, or the nodes may have lost it.
+func (m *merger) fillFromFloor(tick *TickStatus, at int64, floor uint64) {
+	*tick = TickStatus{At: tick.At, Status: StatusLost, Attempt: 1, Token: floor}
+	var record script.TickRecord
+	for _, n := range m.nodes {
+		if r := n.ticks[at].Record; r.Fencing == floor {
+			tick.Nodes++
+			record = r
+		}
+	}
+	if tick.Nodes == 0 {
+		return
+	}
+	if record.State == script.StateTry { // no attempt follows a rerun
+		record.State = script.StateOnce
+	}
+	tick.setOwner(record.Owner)
+	tick.Attempt, _ = parseRerun(record.Owner)
+	m.fillCommitted(tick, record.State)
+}
+
+// countNodesWithoutData returns the number of nodes whose data starts after the tick, or 0 if the
+// other nodes are a majority.
+func countNodesWithoutData(reads []vote.Read) (nodes int) {
+	for _, r := range reads {
+		if r.Answered && !r.Knows {
+			nodes++
+		}
+	}
+	if len(reads)-nodes >= vote.Majority(len(reads)) {
+		return 0
+	}
+	return nodes
+}
+
+// closingState returns state if it means that the tick does not run, and "" otherwise. Such a state
+// overwrites the earlier state of the same claim, so it counts even if a node missed the update.
+func closingState(state string) string {
+	if state == script.StateSkip || state == script.StateMiss || state == script.StatePause {
+		return state
+	}
+	return ""
+}
+
+// fillCommitted sets the status of a tick that is committed and has no run result.
+func (m *merger) fillCommitted(tick *TickStatus, state string) {
+	switch state {
+	case script.StateSkip:
+		tick.Status = StatusSkipped
+		return
+	case script.StateMiss:
+		tick.Status, tick.Replica = StatusMissed, ""
+		return
+	case script.StatePause:
+		tick.Status, tick.Replica = StatusPaused, ""
+		return
+	case script.StateOnce:
+		tick.Status = StatusLost // unless it is still running; see below
+	case script.StateTry:
+		tick.Status = StatusOpen // until the next attempt, or until no attempts remain
+	default:
+		tick.Status = StatusTaken
+		return
+	}
+	claimed := time.UnixMicro(int64(tick.Token)).UTC() // a fencing token encodes the time of its claim
+	recent := m.now()-claimed.UnixMilli() < runLockDelay.Milliseconds()
+	switch {
+	case m.runningTicks[tick.Replica] == tick.At.UnixMilli(), recent && len(m.runningTicks) == 0:
+		tick.Status = StatusRunning
+	case recent && (tick.Manual || tick.Rerun): // a request takes the run lock before its commit
+		tick.Status = StatusRunning
+	case recent && tick.Attempt == 1: // another run holds the lock, so this tick will be skipped
+		*tick = TickStatus{At: tick.At, Status: StatusOpen, Nodes: tick.Nodes}
+		return
+	case m.runningTicks[tick.Replica] != 0 && m.runningTicks[tick.Replica] < tick.At.UnixMilli():
+		// The run lock seems to be an earlier tick's, but with a slow clock it may be this one's.
+		tick.Status = StatusUnknown
+		return
+	}
+	if !claimed.Before(tick.At) {
+		tick.Began = claimed
+	}
+}
+
+// now returns the latest time, in ms, that the clocks of a majority have reached.
+func (m *merger) now() int64 {
+	var all []int64
+	for _, n := range m.nodes {
+		if n.Job != nil {
+			all = append(all, n.Time.Milliseconds())
+		}
+	}
+	if len(all) == 0 {
+		return 0
+	}
+	slices.Sort(all)
+	return all[(len(all)-1)/2]
+}
