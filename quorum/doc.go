@@ -22,4 +22,7 @@
 //
 // The claim and the commit of a tick are here too, because they are votes. The other records of
 // jobs belong to a [JobStore].
+//
+// The package may import its own internal packages, vote, and the module's internal packages. It
+// never imports redlock or schedule.
 package quorum

@@ -6,6 +6,8 @@
 //
 // Tests supply their own Clock to simulate a suspended machine or a stepped wall clock, because
 // both clocks move together in a synctest bubble.
+//
+// The package imports no other package of this module.
 package clock
 
 import "time"

@@ -1,5 +1,7 @@
 // Package keyspace defines the names that quorumlock reserves in Redis. They are part of the
 // protocol (docs/protocol.md) and must never change. A client puts its Config.Prefix before each.
+//
+// The package imports no other package of this module.
 package keyspace
 
 // Reserved is the prefix of all names below. An application's lock name must not begin with it.

@@ -13,4 +13,6 @@
 //
 // [Plan] searches for the cheapest such sequence. The model "lists" in integration/model checks
 // its plans against the code that decides about ticks.
+//
+// Of this module, the package may import only quorum/vote.
 package nodeplan

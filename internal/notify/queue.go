@@ -1,5 +1,7 @@
 // Package notify runs user callbacks in order, away from the code that triggers them: a slow
 // callback must not delay the end of a lock.
+//
+// The package imports no other package of this module.
 package notify
 
 import "sync"

@@ -11,4 +11,6 @@
 //
 // A whole Redis Cluster is one node. [ClusterNode] finds the primary that has the client's keys,
 // and passes everything to a RedisNode for that server.
+//
+// The package may import go-redis, script, clock and safetext.
 package redisnode

@@ -3,6 +3,8 @@
 // Text from users, nodes and libraries ends up in errors, logs and terminals. There it must not
 // move the cursor, reverse the direction of the surrounding text, or fill a log with a megabyte of
 // data.
+//
+// The package imports no other package of this module.
 package safetext
 
 import (

@@ -3,6 +3,8 @@
 // If thousands of requests are sent at once, they delay each other until all time out. All are then
 // retried, with the same result. A Window prevents this collapse in the same way as the TCP
 // congestion window (RFC 5681).
+//
+// Of this module, the package may import only clock.
 package window
 
 import (

@@ -10,4 +10,6 @@
 //
 // The package reads no clock, contacts no node and starts no goroutine: times and replies are
 // arguments. Package quorum collects the replies and acts on the result.
+//
+// The package imports no other package of this module.
 package vote
