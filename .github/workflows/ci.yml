@@ -30,3 +30,10 @@ jobs:
         if: startsWith(matrix.target, 'test')
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends redis-server
       - run: make ${{ matrix.target }}
+      - name: Keep the traces of failed simulations
+        if: failure() && startsWith(matrix.target, 'test')
+        uses: actions/upload-artifact@v4
+        with:
+          name: traces-${{ strategy.job-index }}
+          path: /tmp/quorumlock-seed-*.trace
+          if-no-files-found: ignore

@@ -1,8 +1,7 @@
 package seeded
 
 import (
-	"bufio"
-	"errors"
+	"cmp"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -19,48 +18,57 @@ import (
 
 // Simulate calls run in a new synctest bubble, and returns the violations that run has found. A
 // goroutine that stays blocked is a violation too. If there are violations, the trace stays in the
-// directory for temporary files, and the first line of the result names its file.
+// directory for temporary files, and the first line of the result names its file. The trace also
+// stays after a data race, and if a panic or a timeout ends the process.
 func Simulate(t *testing.T, seed uint64, run func(*Trace) []string) (violations []string) {
 	file, err := os.CreateTemp("", fmt.Sprintf("quorumlock-seed-%d-*.trace", seed))
 	if err != nil {
 		return []string{fmt.Sprint("cannot create the trace: ", err)}
 	}
-	trace := &Trace{out: bufio.NewWriterSize(file, 64<<10)}
+	trace, returned := &Trace{file: file}, false
 	defer func() {
 		if v := recover(); v != nil {
 			violations = append(violations, fmt.Sprint("panic: ", v))
+		} else if !returned { // after a data race, synctest.Test ends this goroutine
+			violations = append(violations, "the simulation failed its test")
+			defer func() { t.Error(strings.Join(violations, "\n")) }()
 		}
 		if len(violations) == 0 {
 			_, _ = file.Close(), os.Remove(file.Name())
 			return
 		}
 		where := "the trace is in " + file.Name()
-		if err := trace.finish(file, violations); err != nil {
+		if err := trace.finish(violations); err != nil {
 			where += fmt.Sprintf(", but is incomplete: %v", err)
 		}
 		violations = slices.Insert(violations, 0, where)
 	}()
 	synctest.Test(t, func(*testing.T) { violations = run(trace) })
+	returned = true
 	return violations
 }
 
 // A Trace lists everything that happens in one simulation, in order. Each line has the virtual time
 // in UTC, the actor, and the event. A Trace is safe for concurrent use.
 type Trace struct {
-	mu  sync.Mutex // guards out
-	out *bufio.Writer
+	mu   sync.Mutex // guards the fields below
+	file *os.File   // has no buffer, which would lose the last events before a crash
+	line []byte     // reused by add
+	err  error      // of the first write that failed
 }
 
 // add adds a line that consists of words. It writes a line feed within a word as "|".
 func (t *Trace) add(actor string, words ...string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	line := time.Now().UTC().AppendFormat(t.out.AvailableBuffer(), "15:04:05.000000 ")
+	line := time.Now().UTC().AppendFormat(t.line[:0], "15:04:05.000000 ")
 	line = append(line, actor...)
 	for _, word := range words {
 		line = append(append(line, ' '), strings.ReplaceAll(word, "\n", "|")...)
 	}
-	_, _ = t.out.Write(append(line, '\n')) // Flush returns the first error
+	t.line = append(line, '\n')
+	_, err := t.file.Write(t.line)
+	t.err = cmp.Or(t.err, err)
 }
 
 // Printf adds an event.
@@ -116,9 +124,9 @@ func (t *Trace) Records(nodes ...*fakenode.Node) {
 }
 
 // finish appends the violations, and closes the file of the trace.
-func (t *Trace) finish(file *os.File, violations []string) error {
+func (t *Trace) finish(violations []string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	fmt.Fprintf(t.out, "\n%s\n", strings.Join(violations, "\n"))
-	return errors.Join(t.out.Flush(), file.Close())
+	_, err := fmt.Fprintf(t.file, "\n%s\n", strings.Join(violations, "\n"))
+	return cmp.Or(t.err, err, t.file.Close())
 }

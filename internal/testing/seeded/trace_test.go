@@ -2,6 +2,8 @@ package seeded
 
 import (
 	"os"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -30,4 +32,30 @@ func TestOnlyAFailedSimulationLeavesItsTrace(t *testing.T) {
 	if err != nil || string(text) != want {
 		t.Errorf("got trace %q and error %v, want %q", text, err, want)
 	}
+}
+
+// A panic on another goroutine, or the timeout of go test, ends the process without any cleanup.
+func TestTheTraceIsCompleteAtEachMoment(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", dir)
+	got := Simulate(t, 7, func(trace *Trace) []string {
+		trace.Printf("replica", "is about to panic")
+		if text := onlyFile(dir); text != "00:00:00.000000 replica is about to panic\n" {
+			return []string{"the file has " + strconv.Quote(text)}
+		}
+		return nil
+	})
+	if got != nil {
+		t.Errorf("got violations %q, want none", got)
+	}
+}
+
+// onlyFile returns the content of the only file in a directory, or "".
+func onlyFile(dir string) string {
+	files, _ := filepath.Glob(filepath.Join(dir, "*"))
+	if len(files) != 1 {
+		return ""
+	}
+	text, _ := os.ReadFile(files[0])
+	return string(text)
 }
