@@ -232,8 +232,8 @@ func (l *loop) nextPoll() time.Time {
 	return next
 }
 
-// nextLook is nextPoll for a tick that has met a lock or a quarantine. A watcher also looks when that
-// would end, because the lock's holder may have died. left is the time until then, or 0 if unknown.
+// nextLook is nextPoll for a tick that has met a lock or a quarantine. A watcher also looks when
+// that would end, because the holder may have died. left is the time until then, or 0 if unknown.
 func (l *loop) nextLook(left time.Duration) time.Time {
 	if !l.config.Claimer.Rank.Watches() {
 		return l.nextPoll()
