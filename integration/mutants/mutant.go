@@ -122,12 +122,16 @@ func writeOverlay(dir string, files map[string]string) (string, error) {
 	return path, os.WriteFile(path, overlay, 0o600)
 }
 
+// timeoutFlag only ends a test that hangs. The longest test, TestOperator with moreSeeds, needs
+// more than six minutes of CPU time, and shares the processors with other tests.
+const timeoutFlag = "-timeout=40m"
+
 // test runs the mutant's test with additional flags for go test.
 func (m *Mutant) test(ctx context.Context, root string, flags ...string) (Result, string) {
 	// Most of the time goes into compiling, which is much faster without optimization and debug
 	// information, and with fewer garbage collections. CI=true makes a test fail if it lacks a
 	// server. A skipped test would pass, and the mutant would seem to survive.
-	args := append([]string{"test", "-count=1", "-vet=off", "-timeout=5m", "-v", "-run", m.Run,
+	args := append([]string{"test", "-count=1", "-vet=off", timeoutFlag, "-v", "-run", m.Run,
 		"-gcflags=github.com/quorumlock/...=-N -l -dwarf=false"}, flags...)
 	cmd := exec.CommandContext(ctx, "go", append(args, ".")...)
 	cmd.Dir = filepath.Join(root, m.Package) // it may be in another module
