@@ -1,4 +1,4 @@
-//go:build libsqlite3
+//go:build libsqlite3 || bundledsqlite
 
 package checkpoints
 

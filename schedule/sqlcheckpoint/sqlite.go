@@ -49,8 +49,17 @@ func guardSQLite(ctx context.Context, conn *sql.Conn) (undo string, err error) {
 }
 
 // sqliteTables returns the quoted names of the tables that can have triggers. Those of SQLite
-// itself cannot, nor can virtual tables and the tables that hold their data.
+// itself cannot, nor can virtual tables and the tables that hold their data. It returns
+// none before SQLite 3.37, which cannot tell these kinds apart.
 func sqliteTables(ctx context.Context, conn *sql.Conn) (tables []string, err error) {
+	var version string
+	if err := conn.QueryRowContext(ctx, "SELECT sqlite_version()").Scan(&version); err != nil {
+		return nil, err
+	}
+	var minor int
+	if _, err := fmt.Sscanf(version, "3.%d", &minor); err == nil && minor < 37 {
+		return nil, nil
+	}
 	rows, err := conn.QueryContext(ctx, `SELECT printf('"%w"."%w"', schema, name)
 		FROM pragma_table_list WHERE type = 'table' AND name NOT GLOB 'sqlite_*'`)
 	if err != nil {
