@@ -34,7 +34,8 @@ func TestScenariosHaveLegalHistories(t *testing.T) {
 			r := &recorder{fixture: newFixture(t, tc.nodes)}
 			r.admittedClient(redlock.Config{TTL: tc.ttl})
 			tc.scenario(r, redlock.Config{TTL: tc.ttl, NodeTimeout: tc.nodeTimeout})
-			result, htmlPath, err := r.history.check("scenario-" + strings.ReplaceAll(name, " ", "-"))
+			file := "scenario-" + strings.ReplaceAll(name, " ", "-")
+			result, htmlPath, err := r.history.check(file)
 			r.must(err)
 			if result != porcupine.Ok {
 				t.Errorf("porcupine says %v, want Ok; see %s", result, htmlPath)

@@ -177,11 +177,7 @@ func newClient(name string, addrs []string, skew time.Duration) (*redlock.Client
 		}
 		nodes = append(nodes, node)
 	}
-	client, err := redlock.New(wiring.On(cfg, nodes, skewed{skew}))
-	if err != nil {
-		return nil, err
-	}
-	return client, nil
+	return redlock.New(wiring.On(cfg, nodes, skewed{skew}))
 }
 
 // skewed is a clock whose wall time is wrong.

@@ -19,7 +19,8 @@ func (h *History) Failures() (streak []ledger.TickStatus) {
 		case t.Status == ledger.StatusDone, t.Status == ledger.StatusTaken:
 			// Under OverlapAllow, later ticks can fail before this run ends.
 			return slices.DeleteFunc(streak, func(failed ledger.TickStatus) bool {
-				return HasEnded(failed) && failed.Began.After(t.Began) && EndOf(failed).Before(EndOf(t))
+				return HasEnded(failed) && failed.Began.After(t.Began) &&
+					EndOf(failed).Before(EndOf(t))
 			})
 		case t.Status == ledger.StatusFailed, t.Status == ledger.StatusMissed,
 			t.Status == ledger.StatusLost, h.IsDisplaced(t):

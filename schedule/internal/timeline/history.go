@@ -17,7 +17,7 @@ type History struct {
 
 	erased []ledger.TickStatus // those of Ticks that the nodes have lost; see failuresToKeep
 
-	Succeeded time.Time // when the last successful run ended, even if the nodes have dropped that tick
+	Succeeded time.Time // the end of the last successful run, even if the nodes dropped its tick
 	Overlaps  bool      // runs take no run lock, so a tick without a result is unfinished
 	Read      bool      // a majority has answered at least once
 }
@@ -31,7 +31,8 @@ func (h *History) Update(latest ledger.JobHistory, majority bool) {
 		latest.Ticks = append(latest.Ticks, h.erased...)
 		h.JobHistory, h.Read = latest, majority
 	} else {
-		ends := slices.DeleteFunc(latest.Ticks, func(t ledger.TickStatus) bool { return !HasEnded(t) })
+		ends := slices.DeleteFunc(latest.Ticks,
+			func(t ledger.TickStatus) bool { return !HasEnded(t) })
 		all := append(ends, h.Ticks...)
 		slices.SortStableFunc(all, func(a, b ledger.TickStatus) int {
 			if a.At.Equal(b.At) && (a.Rerun || b.Rerun) {
