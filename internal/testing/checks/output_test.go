@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -35,6 +36,10 @@ esac
 printf 'ok  \tother\t1s\n'
 `
 
+// failureAtEnd matches the last lines after fakeGo has failed. The group is the file with a copy.
+var failureAtEnd = regexp.MustCompile(`two holders\nFAIL\texample\t1s\n` +
+	`make test: this output is also in (out/\S+)\nmake test: FAILED: TestLock\n$`)
+
 func TestMakeTestPrintsAFailureLast(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("bash"); err != nil {
@@ -53,9 +58,15 @@ func TestMakeTestPrintsAFailureLast(t *testing.T) {
 		cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "FAILING="+failing,
 			"QUORUMLOCK_REDIS_SERVER=true", "CC=true", "CI=")
 		out, err := cmd.CombinedOutput()
-		const want = "two holders\nFAIL\texample\t1s\nmake test: FAILED: TestLock\n"
-		if err == nil || !strings.HasSuffix(string(out), want) {
-			t.Errorf("%s fails: got %v and\n%s\nwant an error, and at the end\n%s", failing, err, out, want)
+		end := failureAtEnd.FindSubmatch(out)
+		if err == nil || end == nil {
+			t.Fatalf("%s fails: got %v and\n%s\nwant an error, and %q", failing, err, out,
+				failureAtEnd)
 		}
+		kept := filepath.Join("../../..", string(end[1]))
+		if text, err := os.ReadFile(kept); !strings.Contains(string(text), "two holders") {
+			t.Errorf("%s fails: %s lacks the failure, error %v", failing, kept, err)
+		}
+		_ = os.Remove(kept) // it would look like a real failure
 	}
 }
