@@ -20,6 +20,7 @@ type Keys struct {
 	Silent bool          // the release does not free the lock, so no waiter is notified
 
 	caller    context.Context // see round
+	mayBlock  bool            // see round.sendLazily
 	granted   vote.Set        // the nodes that should have the key; only if a caller waits
 	notBefore time.Duration   // until this timestamp, the release is sent only along with others
 }
@@ -32,26 +33,34 @@ type Keys struct {
 // another client has a majority, or when all nodes have answered. If a node has lost the key,
 // decided also waits for the answers that show whether a majority has.
 func (h *Hold) Release(keep time.Duration, decided func(ReleaseResult)) {
-	h.ReleaseContext(context.Background(), keep, decided)
+	h.engine.release(h.keysToRelease(keep, decided != nil), h.Unsure, decided, nil)
 }
 
-// ReleaseContext is like Release, and passes the values of ctx to the hooks of go-redis.
+// ReleaseContext is like Release, for a caller that then waits for decided. It may block until
+// decided is called. It passes the values of ctx to the hooks of go-redis.
 func (h *Hold) ReleaseContext(
 	ctx context.Context, keep time.Duration, decided func(ReleaseResult),
 ) {
+	keys := h.keysToRelease(keep, decided != nil)
+	keys.caller, keys.mayBlock = ctx, true
+	h.engine.release(keys, h.Unsure, decided, nil)
+}
+
+// keysToRelease stops all requests that could still set the key, and returns what to release.
+func (h *Hold) keysToRelease(keep time.Duration, awaited bool) Keys {
 	h.stopRepairs()
 	h.mu.Lock()
+	defer h.mu.Unlock()
 	if keep == 0 { // otherwise the key must stay on all nodes
 		h.withdrawUnderLoad()
 		h.freed.Store(true)
 	}
 	keys := h.keys(h.touched)
-	if decided != nil {
+	if awaited {
 		keys.granted = h.voters
 	}
-	h.mu.Unlock()
-	keys.Keep, keys.caller = keep, ctx
-	h.engine.release(keys, h.Unsure, decided, nil)
+	keys.Keep = keep
+	return keys
 }
 
 // withdrawUnderLoad cancels the lock's unsent requests if the client is under load. h.mu must be
@@ -206,6 +215,6 @@ func (e *Engine) release(
 	}
 	// A joining node does not count as released. Otherwise Unlock could return while a remaining
 	// key still keeps every client from a majority.
-	r.sendLazily(cmd, touched, e.Joining(), keys.notBefore, e.NodeTimeout())
+	r.sendLazily(cmd, touched, e.Joining(), keys.notBefore, e.NodeTimeout(), keys.mayBlock)
 	return r
 }

@@ -60,12 +60,14 @@ var noKeyReply = string(rune(script.NoKey))
 // send sends the command to the nodes in asked. Nodes in unknown count as failed, because they may
 // have the key. All other nodes count as not having the key.
 func (r *round) send(command *redisnode.Command, asked, unknown vote.Set, timeout time.Duration) {
-	r.sendLazily(command, asked, unknown, 0, timeout)
+	r.sendLazily(command, asked, unknown, 0, timeout, false)
 }
 
 // sendLazily is like send. Until the timestamp notBefore, requests are sent only along with others.
+// mayBlock says that the caller waits for the outcome anyway; see member.Group.Send.
 func (r *round) sendLazily(
 	command *redisnode.Command, asked, unknown vote.Set, notBefore, timeout time.Duration,
+	mayBlock bool,
 ) {
 	n := len(r.engine.nodes)
 	if n <= len(r.storage) {
@@ -89,7 +91,11 @@ func (r *round) sendLazily(
 	}
 	// Answers can arrive after the first Submit, so read nothing here that they modify.
 	for i := range n {
-		if asked.Has(i) {
+		switch {
+		case !asked.Has(i):
+		case mayBlock:
+			r.engine.group.Send(context.Background(), &r.answers[i].request)
+		default:
 			r.engine.group.Submit(&r.answers[i].request)
 		}
 	}

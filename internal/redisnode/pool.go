@@ -54,6 +54,7 @@ type pool struct {
 // and checks that the connection is alive before reusing it.
 type connection struct {
 	client    *redis.Client
+	netConn   net.Conn      // of client
 	rtt       time.Duration // round-trip time when the connection was new
 	pooled    bool          // reused from the pool, not newly made
 	answered  bool          // the node has replied since the connection was taken
@@ -169,6 +170,7 @@ func (p *pool) connect(ctx context.Context) (*connection, error) {
 			return failedConn{fmt.Errorf("%w", errIdleClosed)}, nil // go-redis unwraps one layer
 		}
 		netConn, err := dial(ctx, network, addr)
+		conn.netConn = netConn
 		dialErr <- err
 		if s, ok := netConn.(socket); ok {
 			netConn = warmConn{socket: s, owner: conn}

@@ -34,6 +34,8 @@ type sentBatch struct {
 	sentAt   time.Time
 	timeout  time.Duration
 	resent   bool // after an error
+
+	direct *redisnode.Abortable // set if a caller sends the batch itself; see Group.Send
 }
 
 // reset empties the batch and keeps its memory.
@@ -224,8 +226,8 @@ func (s *sender) deliver(b *sentBatch, err error) bool {
 	case awaited:
 		dropped, opened = m.breaker.open(err)
 	}
-	sendNext := !s.starting
-	s.starting = true
+	sendNext := !s.starting && b.direct == nil
+	s.starting = s.starting || sendNext
 	m.mu.Unlock()
 	for i, r := range b.requests {
 		r.to.Receive(r, answers[i])

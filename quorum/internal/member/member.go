@@ -96,7 +96,7 @@ func (m *member) isJoining() bool { return m.settings.Joining.Has(m.index) }
 // send runs a batch under the restart guard, and retries after an error, which usually means that a
 // connection has died. Every command is idempotent, because it recognises its own owner token.
 func (m *member) send(b *sentBatch) error {
-	ctx, cancel := context.WithTimeout(b.callerValues(), b.timeout)
+	ctx, cancel := context.WithDeadline(b.callerValues(), b.sentAt.Add(b.timeout))
 	defer cancel()
 	for {
 		err := m.guard.Run(ctx, &b.batch)

@@ -70,8 +70,8 @@ func (r *Request) Node() int { return int(r.node) }
 // A Receiver gets one answer to each of its requests, by the request's deadline. If the node
 // replies after the deadline, the Receiver also gets that reply, with Late set.
 //
-// Receive is called on a goroutine of the group, or on the submitter's goroutine before Submit
-// returns. It must not block.
+// Receive is called on a goroutine of the group, or on the submitter's goroutine before Submit or
+// Send returns. It must not block.
 type Receiver interface {
 	Receive(r *Request, a Answer)
 }

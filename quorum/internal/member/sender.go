@@ -68,6 +68,13 @@ func (g *Group) Flush(requests []*Request) {
 }
 
 func (s *sender) submit(r *Request) {
+	if s.add(r) {
+		s.m.workers.run(s.runFunc)
+	}
+}
+
+// add queues or answers r. If it returns true, the caller must start a worker or take the queue.
+func (s *sender) add(r *Request) (start bool) {
 	m := s.m
 	m.mu.Lock()
 	err := m.breaker.err()
@@ -78,24 +85,22 @@ func (s *sender) submit(r *Request) {
 		r.answered = true
 		m.mu.Unlock()
 		r.to.Receive(r, Answer{Err: err, unsent: true})
-		return
+		return false
 	}
 	s.wakeBy(m.timeOf(r.deadline))
 	if !r.unordered {
 		if head := s.byKey[r.command.Key]; head != nil {
 			head.tail.next, head.tail = r, r
 			m.mu.Unlock()
-			return
+			return false
 		}
 		r.tail = r
 		s.byKey[r.command.Key] = r
 	}
 	s.enqueue(r)
-	start := s.needsWorker()
+	start = s.needsWorker()
 	m.mu.Unlock()
-	if start {
-		m.workers.run(s.runFunc)
-	}
+	return start
 }
 
 // enqueue adds r to the next batch. It decides only now how long to hold r back, because batches
@@ -258,6 +263,9 @@ func (s *sender) expire(now time.Time) (expired expiry, stuck bool) {
 			if r.answered {
 				s.enqueueNext(r)
 			}
+		}
+		if b.direct != nil && !b.hasUnanswered() {
+			b.direct.Abort()
 		}
 		if deadline.After(now) {
 			expired.addDeadline(s.m.Timestamp(deadline))
