@@ -11,7 +11,8 @@ import (
 )
 
 // Survey asks every node for its state. It blocks until all have answered, for at most NodeTimeout,
-// or until ctx ends. Nodes that have not answered by then have an error.
+// or until ctx ends, but only briefly for a silent minority. Nodes that have not answered by then
+// have an error.
 func (e *Engine) Survey(ctx context.Context) []NodeReport { return e.group.Survey(ctx) }
 
 // CachedReport returns the state of a node as earlier requests and health checks have shown it. It
@@ -42,7 +43,8 @@ func (e *Engine) Check(ctx context.Context, node int) NodeReport {
 }
 
 // Admit lets the given nodes vote at once. It is for an operator who knows that they lost no lock
-// that is still held. It blocks as Survey does. errs lists the nodes that could not be admitted.
+// that is still held. It blocks until all have answered, for at most NodeTimeout, or until ctx
+// ends. errs lists the nodes that could not be admitted.
 func (e *Engine) Admit(ctx context.Context, nodes vote.Set) (errs []NodeErr) {
 	for i, err := range e.group.Admit(ctx, nodes) {
 		if err != nil {
@@ -61,11 +63,11 @@ type Inspection struct {
 }
 
 // Inspect reads the state of a lock from every node. It blocks until all have answered, for at most
-// NodeTimeout, or until ctx ends. If ctx ends, Inspect returns its error together with the answers
-// received so far.
+// NodeTimeout, or until ctx ends, but only briefly for a silent minority. If ctx ends, Inspect
+// returns its error together with the answers received so far.
 func (e *Engine) Inspect(ctx context.Context, name string) ([]Inspection, error) {
 	r := &round{engine: e, kind: inspectKind}
-	err := r.run(ctx, e.commands.Inspect(name), 1<<len(e.nodes)-1, 0, e.NodeTimeout())
+	err := r.readAll(ctx, e.commands.Inspect(name))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all := make([]Inspection, len(r.answers))

@@ -104,7 +104,7 @@ func (a *attempt) isHeldByBlocker() bool {
 	}
 	if b.patience == 0 { // a leading contender needs a few rounds to collect the other votes
 		round := a.engine().settings.Clock.Now().Since(a.started)
-		b.patience = max(4*round, a.engine().requestTimeout(a.hold.TTL())/4)
+		b.patience = max(4*round, min(a.engine().settings.NodeTimeout, a.hold.TTL()/4)/4)
 	}
 	a.hold.mu.Lock()
 	defer a.hold.mu.Unlock()

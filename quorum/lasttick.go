@@ -21,7 +21,7 @@ type LastTick struct {
 }
 
 // LastTicks reads what ConfirmLease has stored, and returns an element for each node that answers.
-// It blocks until all have answered, for at most NodeTimeout, or until ctx ends.
+// It blocks as Inspect does.
 func (e *Engine) LastTicks(ctx context.Context, name string) []LastTick {
 	var mu sync.Mutex // guards seen
 	var seen []LastTick
@@ -43,8 +43,8 @@ func (e *Engine) LastTicks(ctx context.Context, name string) []LastTick {
 		seen = append(seen, last)
 		return reply, nil
 	}
-	r := &round{engine: e, kind: &roundKind{parse, never}}
-	_ = r.run(ctx, e.commands.LastTick(name), 1<<len(e.nodes)-1, 0, e.NodeTimeout())
+	r := &round{engine: e, kind: &roundKind{parse, majorityAnswered}}
+	_ = r.readAll(ctx, e.commands.LastTick(name))
 	mu.Lock()
 	defer mu.Unlock()
 	return slices.Clone(seen)

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
@@ -123,6 +124,29 @@ func (r *round) run(
 	case <-r.engine.stopped:
 		return ErrStopped
 	}
+}
+
+// readAll sends a read to all nodes, and blocks until they have answered, but only briefly for a
+// silent minority. The kind must be decided by majorityAnswered. For the error, see run.
+func (r *round) readAll(ctx context.Context, command *redisnode.Command) error {
+	e, began, complete := r.engine, time.Now(), make(chan struct{})
+	r.complete = func(*round) { close(complete) }
+	if err := r.run(ctx, command, 1<<len(e.nodes)-1, 0, e.NodeTimeout()); err != nil {
+		return err
+	}
+	var impatient <-chan time.Time
+	if wait, limited := e.group.MinorityWait(r.unanswered(), time.Since(began)); limited {
+		impatient = time.After(clock.TimerDelay(wait))
+	}
+	select {
+	case <-complete:
+	case <-impatient:
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-e.stopped:
+		return ErrStopped
+	}
+	return nil
 }
 
 // Caller returns the context of the call that waits for the round, or nil.
@@ -296,7 +320,7 @@ var (
 	releaseKind  = &roundKind{script.ParseRelease, releaseDecided}
 	freeKind     = &roundKind{script.ParseRelease, never}
 	leaveKind    = &roundKind{script.ParseRelease, never}
-	inspectKind  = &roundKind{script.ParseInspect, never}
+	inspectKind  = &roundKind{script.ParseInspect, majorityAnswered}
 	writableKind = &roundKind{script.ParseRelease, never}
 	commitKind   = &roundKind{script.ParseCommit, majorityDecided}
 	confirmKind  = &roundKind{script.ParseConfirm, majorityDecided}
@@ -304,6 +328,11 @@ var (
 
 // never is for rounds that are not decided early, and wait for all nodes.
 func never(vote.Tally, int) bool { return false }
+
+// majorityAnswered reports whether a majority has replied.
+func majorityAnswered(t vote.Tally, nodes int) bool {
+	return nodes-t.Pending-t.Failed >= vote.Majority(nodes)
+}
 
 // holdDecided reports whether the tally shows if the lock is still held.
 func holdDecided(t vote.Tally, nodes int) bool {

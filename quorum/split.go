@@ -15,13 +15,16 @@ import (
 func (a *attempt) await(ctx context.Context) (vote.Verdict, error) {
 	var timer *time.Timer
 	var retry <-chan time.Time // fires when nodes that have not granted are asked again
+	var minority minorityWait
 	wait, awaitingProbe := time.Millisecond, false
 	for {
 		select {
 		case <-a.wake:
+		case <-minority.over:
+			a.failPending()
 		case <-retry:
 			retry = nil
-			if a.engine().group.Timestamp(time.Now()) >= a.giveUpAt {
+			if a.engine().group.Timestamp(time.Now()) >= a.giveUpAt || minority.endsSplit(a) {
 				return vote.Split, nil
 			}
 			if !awaitingProbe {
@@ -60,6 +63,7 @@ func (a *attempt) await(ctx context.Context) (vote.Verdict, error) {
 				return vote.Split, nil
 			}
 		}
+		minority.begin(a)
 	}
 }
 

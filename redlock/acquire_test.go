@@ -58,7 +58,7 @@ func cancelHalfWay(f *fixture, timeout, moment time.Duration) {
 func TestCallsAreBoundedWhateverTheClientsDo(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
+		u := f.user(redlock.Config{NodeTimeout: shortTimeout})
 		l := f.mustLock(u, "held")
 		for _, n := range f.nodes[:3] {
 			n.Faults().IgnoreDeadlines(time.Hour)

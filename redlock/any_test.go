@@ -59,7 +59,7 @@ func TestASemaphoreFillsUpAndThenRefuses(t *testing.T) {
 		began := time.Now()
 		_, err = u.TryLockAny(f.Context(), redlock.Slots("other", 64))
 		f.wantErr(err, redlock.ErrNoQuorum)
-		f.wantTook(began, 0, time.Second)
+		f.wantTook(began, 0, 2*defaultTimeout)
 		time.AfterFunc(time.Second, func() { u.Close() })
 		f.wantErr(u.DoAny(f.Context(), slots, workFor(0)), redlock.ErrClosed)
 	})

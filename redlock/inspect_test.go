@@ -166,7 +166,7 @@ func TestInspectWithNodesMissing(t *testing.T) {
 		f.nodes[2].Faults().Down(true)
 		began = time.Now()
 		s, err := b.Inspect(f.Context(), "k")
-		f.wantTook(began, 0, redlock.DefaultNodeTimeout)
+		f.wantTook(began, 0, defaultTimeout) // the silent node could complete a majority
 		f.wantErr(err, redlock.ErrNoQuorum)
 		if s.Holder != "" || s.Votes != 2 || len(s.PerNode) != 5 || s.PerNode[4].Holder != "web-3:4711" {
 			f.Errorf("three of five missing: got %+v, want what the others say and no holder", s)

@@ -93,9 +93,9 @@ func TestSustainedOverloadWastesNoNodeCapacity(t *testing.T) {
 
 func TestBurstOfTryLockCallsUsesNodeCapacity(t *testing.T) {
 	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
+		u := f.user(redlock.Config{NodeTimeout: shortTimeout})
 		f.warmUp(u)
-		limit := 2 * redlock.DefaultNodeTimeout
+		limit := 2 * shortTimeout
 		got := f.burst(func(name string) (*redlock.Lock, error) {
 			began := time.Now()
 			l, err := u.TryLock(f.Context(), name)

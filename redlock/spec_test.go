@@ -197,7 +197,7 @@ func TestSpecStep4ValidityShrinks(t *testing.T) {
 func TestSpecStep5FailureUnlocksAllNodes(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(f *fixture) {
-		a := f.user(redlock.Config{})
+		a := f.user(redlock.Config{NodeTimeout: shortTimeout})
 		f.warmUp(a)
 		for _, n := range f.nodes[:3] { // they lock, and their replies are lost
 			n.Faults().LoseReplies(fakenode.Next(1))
@@ -301,7 +301,7 @@ func TestSpecRetryAfterAYield(t *testing.T) {
 func TestSpecRetryAsksSilentNodesBeforeYielding(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
-		a := f.user(redlock.Config{})
+		a := f.user(redlock.Config{NodeTimeout: shortTimeout})
 		f.warmUp(a)
 		f.nodes[0].Set("k", "ql1:x/!", time.Minute) // ranks higher
 		f.nodes[2].Faults().LoseReplies(fakenode.Next(1))
@@ -362,7 +362,7 @@ func TestSpecRetryUsesAFreshValue(t *testing.T) {
 func TestSpecReleaseOnAllNodes(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(f *fixture) {
-		a := f.user(redlock.Config{})
+		a := f.user(redlock.Config{NodeTimeout: shortTimeout})
 		f.warmUp(a)
 		for _, n := range f.nodes[3:] {
 			n.Faults().LoseReplies(fakenode.Next(1)) // they set the key, but the reply is lost
@@ -380,7 +380,7 @@ func TestSpecReleaseOnAllNodes(t *testing.T) {
 func TestSpecReleaseIsRepeated(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(f *fixture) {
-		a := f.user(redlock.Config{})
+		a := f.user(redlock.Config{NodeTimeout: shortTimeout})
 		l := f.mustLock(a, "k")
 		a.cut(true, 0, 1)
 		f.wantErr(l.Unlock(f.Context()))

@@ -37,7 +37,7 @@ func TestUnlockManyTimesAtOnce(t *testing.T) {
 					})
 				}
 				all.Wait()
-				f.wantTook(began, 0, 500*time.Millisecond)
+				f.wantTook(began, 0, defaultTimeout)
 				for _, n := range f.nodes[:down] {
 					n.Faults().Partition(false)
 				}

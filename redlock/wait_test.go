@@ -791,7 +791,7 @@ func TestWaitErrorMatchesContextAndLastAnswer(t *testing.T) {
 		t.Parallel()
 		for _, ignored := range []time.Duration{0, time.Minute} {
 			inBubble(t, 5, func(f *fixture) {
-				u := f.user(redlock.Config{})
+				u := f.user(redlock.Config{NodeTimeout: shortTimeout})
 				f.warmUp(u)
 				for _, n := range f.nodes {
 					n.Faults().IgnoreDeadlines(ignored)

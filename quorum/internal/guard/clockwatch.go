@@ -115,7 +115,8 @@ func (w *clockWatch) countSteps(
 
 // attributeToNode restarts the node's quarantine, so that other clients ignore its votes too.
 func (w *clockWatch) attributeToNode(g *Guard, step time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), w.settings.NodeTimeout)
+	timeout := max(w.settings.NodeTimeout, w.settings.MaxNodeTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	if _, off := g.expected(); !off {
 		// If this fails, only this client ignores the node's votes.

@@ -16,7 +16,8 @@ type Settings struct {
 	Prefix      string        // of all keys
 	Clock       clock.Clock
 
-	// MaxNodeTimeout, if it is above NodeTimeout, replaces that timeout for distant nodes.
+	// MaxNodeTimeout, if it is above NodeTimeout, replaces that timeout. NodeTimeout is then only
+	// how long a call that a majority has answered waits at least for the other nodes.
 	MaxNodeTimeout time.Duration
 
 	// Guard enables the restart guard: a node that lost its data does not vote for MaxTTL.

@@ -252,8 +252,9 @@ type AsideAnswer struct {
 // A node that is known to fail is not asked. ExecAside blocks as Survey does.
 func (g *Group) ExecAside(ctx context.Context, commands []*redisnode.Command) []AsideAnswer {
 	answers, answered := askEach(ctx, g, 1<<len(g.members)-1,
-		func(m *member, ctx context.Context) AsideAnswer {
-			return m.execAside(ctx, commands[m.index])
+		func(m *member, ctx context.Context) (AsideAnswer, bool) {
+			answer := m.execAside(ctx, commands[m.index])
+			return answer, answer.Err == nil
 		})
 	for i, m := range g.members {
 		switch {
@@ -288,8 +289,8 @@ func (m *member) execAside(ctx context.Context, command *redisnode.Command) Asid
 // Identify runs the first handshake with the given nodes, which shows which are test servers.
 // It blocks for at most NodeTimeout. A failure is left to the health check.
 func (g *Group) Identify(nodes vote.Set) {
-	askEach(context.Background(), g, nodes, func(m *member, ctx context.Context) error {
+	askEach(context.Background(), g, nodes, func(m *member, ctx context.Context) (error, bool) {
 		_, err := m.fullHandshake(ctx)
-		return err
+		return err, err == nil
 	})
 }

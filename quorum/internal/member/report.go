@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
@@ -48,7 +46,8 @@ func (g *Group) RecordCheck(ctx context.Context, node int, writeErr error) guard
 }
 
 // Survey asks every node for its state. It blocks until all have answered, for at most NodeTimeout,
-// or until ctx ends. Nodes that have not answered by then have an error.
+// or until ctx ends, but only briefly for a silent minority. Nodes that have not answered by then
+// have an error.
 func (g *Group) Survey(ctx context.Context) []guard.NodeReport {
 	reports, answered := askEach(ctx, g, 1<<len(g.members)-1, (*member).report)
 	for i := range reports {
@@ -63,12 +62,13 @@ func (g *Group) Survey(ctx context.Context) []guard.NodeReport {
 	return reports
 }
 
-// Admit ends the quarantine of the given nodes. It blocks as Survey does. The result has one
-// element for each node of the group: why the node could not be admitted, or nil.
+// Admit ends the quarantine of the given nodes. It blocks until all have answered, for at most
+// NodeTimeout, or until ctx ends. The result has one element for each node of the group: why the
+// node could not be admitted, or nil.
 func (g *Group) Admit(ctx context.Context, nodes vote.Set) []error {
-	errs, answered := askEach(ctx, g, nodes, func(m *member, ctx context.Context) error {
+	errs, answered := askEach(ctx, g, nodes, func(m *member, ctx context.Context) (error, bool) {
 		m.breaker.probeIfOpen()
-		return errors.Join(m.guard.EndQuarantine(ctx))
+		return errors.Join(m.guard.EndQuarantine(ctx)), false // no node can stand in for another
 	})
 	for i := range errs {
 		if !answered.Has(i) && nodes.Has(i) {
@@ -87,36 +87,60 @@ func (g *Group) TimeoutErr(node int) error { return g.members[node].explainTimeo
 
 // askEach calls ask concurrently for the given nodes, bypassing their queues. It returns the
 // results and the nodes that answered. It blocks until all have answered, for at most NodeTimeout,
-// or until ctx ends, even if an application's client ignores contexts. It skips joining nodes.
+// or until ctx ends, even if an application's client ignores contexts. Once ask has reported ok for
+// a majority, the other nodes get only the surveyWait. askEach skips joining nodes.
 func askEach[T any](
-	ctx context.Context, g *Group, nodes vote.Set, ask func(*member, context.Context) T,
+	ctx context.Context, g *Group, nodes vote.Set, ask func(*member, context.Context) (_ T, ok bool),
 ) ([]T, vote.Set) {
 	ctx, cancel := context.WithTimeout(ctx, g.Timeout())
 	defer cancel()
-	var mu sync.Mutex // guards results and answered
-	results, answered := make([]T, len(g.members)), vote.Set(0)
-	var asking sync.WaitGroup
+	type answer struct {
+		node   int
+		result T
+		ok     bool
+	}
+	nodes &^= g.settings.Joining
+	began, answers := time.Now(), make(chan answer, len(g.members))
 	for i, m := range g.members {
-		if !nodes.Has(i) || m.isJoining() {
-			continue
+		if nodes.Has(i) {
+			go func() {
+				result, ok := ask(m, ctx)
+				answers <- answer{i, result, ok}
+			}()
 		}
-		asking.Go(func() {
-			result := ask(m, ctx)
-			mu.Lock()
-			defer mu.Unlock()
-			results[i] = result
-			answered |= 1 << i
-		})
 	}
-	done := make(chan struct{})
-	go func() { asking.Wait(); close(done) }()
-	select {
-	case <-done:
-	case <-ctx.Done():
+	results, answered, missing := make([]T, len(g.members)), vote.Set(0), g.quorum()
+	for answered != nodes && (ctx.Err() == nil || len(answers) > 0) {
+		select {
+		case a := <-answers:
+			results[a.node] = a.result
+			if answered |= 1 << a.node; !a.ok {
+				continue
+			}
+			if missing--; missing == 0 {
+				wait := g.surveyWait(nodes&^answered, time.Since(began))
+				defer time.AfterFunc(wait, cancel).Stop()
+			}
+		case <-ctx.Done():
+		}
 	}
-	mu.Lock()
-	defer mu.Unlock()
-	return slices.Clone(results), answered
+	return results, answered
+}
+
+// tripsPerSurvey is how many round trips a node gets for a survey. go-redis may connect within it,
+// and TCP, TLS and its own greeting take up to seven.
+const tripsPerSurvey = 8
+
+// surveyWait returns how much longer askEach waits for the pending nodes, if the majority has just
+// answered after took. A node that is known to be distant gets the time that it needs.
+func (g *Group) surveyWait(pending vote.Set, took time.Duration) time.Duration {
+	patience, _ := g.Patience(took)
+	for i, m := range g.members {
+		if timed, ok := m.node.(redisnode.RoundTripTimer); ok && pending.Has(i) {
+			patience = max(patience, tripsPerSurvey*timed.RoundTrip())
+		}
+	}
+	return patience - took
 }
 
 // preferContextErr returns the error of ctx if err is a timeout and ctx has ended, because the node
@@ -130,13 +154,13 @@ func preferContextErr(ctx context.Context, err error) error {
 
 // report asks the node for its state. It includes an admission, which determines when the node
 // votes.
-func (m *member) report(ctx context.Context) guard.NodeReport {
+func (m *member) report(ctx context.Context) (_ guard.NodeReport, answered bool) {
 	m.guard.ForgetInfo()
 	sent := time.Now()
 	refusal, err := m.fullHandshake(ctx)
 	latency := time.Since(sent)
 	if err != nil {
-		return guard.NodeReport{Latency: latency, Err: err}
+		return guard.NodeReport{Latency: latency, Err: err}, false
 	}
 	m.sampleClock()
 	sent = time.Now()
@@ -150,7 +174,7 @@ func (m *member) report(ctx context.Context) guard.NodeReport {
 	if redisnode.IsMigrating(writeErr) || r.Err == nil {
 		r.Err = writeErr
 	}
-	return r
+	return r, true
 }
 
 // sampleClock asks the node for its time, and waits for the answer.
