@@ -17,8 +17,6 @@ func TestSuitesPrintTheirTables(t *testing.T) {
 	t.Parallel()
 	redisproc.Require(t)
 	libs := peers.All()
-	// On a busy machine, twenty clients in one process exceed the default NodeTimeout.
-	libs[0].Open = peers.OpenQuorumlock(func(cfg *redlock.Config) { cfg.NodeTimeout = 2 * time.Second })
 	const moment = 20 * time.Millisecond
 	for suite, tc := range map[string]struct {
 		run  run

@@ -13,9 +13,21 @@ func (s *Store) LacksAppendOnlyFile(ctx context.Context) bool {
 	defer cancel()
 	mayHave := make([]bool, len(s.nodes))
 	errs, _ := s.all(ctx, func(ctx context.Context, node int) error {
-		server, err := s.nodes[node].Describe(ctx)
-		mayHave[node] = err == nil && !server.NoAppendOnlyFile
-		return err
+		// go-redis would keep waiting for a silent minority after ctx is canceled.
+		var has bool
+		done := make(chan error, 1)
+		go func() {
+			server, err := s.nodes[node].Describe(ctx)
+			has = err == nil && !server.NoAppendOnlyFile
+			done <- err
+		}()
+		select {
+		case err := <-done:
+			mayHave[node] = has
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	})
 	return len(errs) < len(s.nodes) && !slices.Contains(mayHave, true)
 }

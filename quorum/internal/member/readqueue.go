@@ -247,7 +247,8 @@ func (q *readQueue) deliver(b *sentBatch, weight int, err error) {
 		q.lastReply = now
 		q.rtt.add(took)
 		trip := q.bestRTT().shortest()
-		q.adjustLimit(weight, took-trip, (m.Timeout()-trip)/8)
+		limit := min(max(m.settings.NodeTimeout, 8*trip), m.Timeout()) // short for a near node
+		q.adjustLimit(weight, took-trip, (limit-trip)/8)
 	} else {
 		q.limit = max(min(q.limit, weight)/2, heavyRead)
 	}
