@@ -223,7 +223,7 @@ func (s *sender) deliver(b *sentBatch, err error) bool {
 	switch {
 	case err == nil:
 		s.rtt.add(now.Sub(b.sentAt))
-	case awaited:
+	case awaited && !isOverdue(b.sentAt.Add(b.timeout)):
 		dropped, opened = m.breaker.open(err)
 	}
 	sendNext := !s.starting && b.direct == nil

@@ -23,6 +23,10 @@ var ErrJoining = errors.New("joining: it is in Config.Joining, so this client do
 // check whether the node is back. A probe is an empty batch, sent at growing intervals. Probes are
 // sent even if no caller needs the node, because keys may have to be released there.
 //
+// A failure says nothing about the node once this process has stalled, as a container does that is
+// frozen between requests. A timeout across a stall does not open the breaker, and after a stall an
+// open breaker lets requests pass until the node fails again.
+//
 // The breaker of a joining node is always open, and sends no probes.
 //
 // The fields after m are guarded by member.mu.
@@ -34,6 +38,34 @@ type breaker struct {
 	interval time.Duration
 	probes   int       // in flight
 	probedAt time.Time // when the last one was sent
+	dueAt    time.Time // when the timer should fire
+	thawedAt time.Time // when a stall was noticed; zero if the node has failed since
+}
+
+// maxTimerDelay is how late a timer may fire in a process that has not stalled.
+const maxTimerDelay = 100 * time.Millisecond
+
+// isOverdue reports whether the process must have stalled, if a timer for due fires only now.
+func isOverdue(due time.Time) bool { return time.Since(due) > maxTimerDelay }
+
+// setTimer schedules the next probe. Called with m.mu held.
+func (b *breaker) setTimer(d time.Duration) {
+	b.dueAt = time.Now().Add(d)
+	if b.timer == nil {
+		b.timer = time.AfterFunc(d, b.probeWhenDue)
+	} else {
+		b.timer.Reset(d)
+	}
+}
+
+// isOutdated reports whether the process has stalled since the node last failed. Called with m.mu
+// held.
+func (b *breaker) isOutdated() bool {
+	if b.failure != nil && b.timer != nil && isOverdue(b.dueAt) {
+		b.thawedAt, b.dueAt = time.Now(), time.Now()
+		b.m.guard.ForgetDataset() // as in repeatHandshake, because requests pass from now on
+	}
+	return !b.thawedAt.IsZero()
 }
 
 // err returns why no request can be sent now, or nil. Called with m.mu held.
@@ -41,6 +73,8 @@ func (b *breaker) err() error {
 	switch {
 	case b.m.closed:
 		return errClosed
+	case b.isOutdated():
+		return nil
 	case IsTimeout(b.failure):
 		return b.m.explainTimeout(b.failure)
 	}
@@ -58,17 +92,14 @@ func (b *breaker) isOpen() bool {
 // which were not sent. Called with m.mu held.
 func (b *breaker) open(err error) (dropped []*Request, opened bool) {
 	m := b.m
-	if m.closed || b.failure != nil || redisnode.IsTestServer(m.node) {
+	if b.err() != nil || redisnode.IsTestServer(m.node) {
 		return nil, false
 	}
-	b.failure, b.interval = err, FirstProbeDelay
-	if b.timer == nil {
-		b.timer = time.AfterFunc(b.interval, b.probeWhenDue)
-	} else {
-		b.timer.Reset(b.interval)
-	}
+	opened = b.failure == nil
+	b.failure, b.interval, b.thawedAt = err, FirstProbeDelay, time.Time{}
+	b.setTimer(b.interval)
 	m.guard.ReleaseServer()
-	return m.dropUnsent(), true
+	return m.dropUnsent(), opened
 }
 
 // probeIfOpen closes the breaker at once if the node is back, not only at the next scheduled probe.
@@ -85,9 +116,9 @@ func (b *breaker) probeWhenDue() {
 	m.mu.Lock()
 	timeout := m.Timeout()
 	wait := timeout/maxProbes - time.Since(b.probedAt)
-	early := b.probes > 0 && wait > 0 && timeout > maxProbeInterval && !m.closed
+	early := !b.isOutdated() && b.probes > 0 && wait > 0 && timeout > maxProbeInterval && !m.closed
 	if early {
-		b.timer.Reset(min(wait, b.interval))
+		b.setTimer(min(wait, b.interval))
 	}
 	m.mu.Unlock()
 	if !early {
@@ -104,13 +135,14 @@ func (b *breaker) probe() {
 		return
 	}
 	b.interval = min(2*b.interval, maxProbeInterval)
-	b.timer.Reset(b.interval)
+	b.setTimer(b.interval)
 	if b.probes >= maxProbes {
 		m.mu.Unlock()
 		return
 	}
 	b.probes++
-	b.probedAt = time.Now()
+	sentAt := time.Now()
+	b.probedAt = sentAt
 	m.mu.Unlock()
 
 	ctx, cancel := context.WithTimeout(context.Background(), m.Timeout())
@@ -123,10 +155,10 @@ func (b *breaker) probe() {
 	m.mu.Lock()
 	recovered := err == nil && b.failure != nil && !m.closed
 	if recovered {
-		b.failure = nil
+		b.failure, b.thawedAt = nil, time.Time{}
 		b.timer.Stop()
-	} else if err != nil && b.failure != nil {
-		b.failure = err
+	} else if err != nil && b.failure != nil && (!b.isOutdated() || !sentAt.Before(b.thawedAt)) {
+		b.failure, b.thawedAt = err, time.Time{}
 	}
 	m.mu.Unlock()
 	if recovered {

@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"runtime"
+	"sync/atomic"
 	"time"
 	"weak"
 
@@ -141,7 +142,11 @@ func (h *healthCheck) run() {
 	defer close(h.finished)
 	m.mu.Unlock()
 
+	stalled := watchForStall(guard.HandshakeTrips * m.Timeout())
 	refusal, err := h.check()
+	if stalled() {
+		err = nil // the next check follows as usual
+	}
 
 	m.mu.Lock()
 	var dropped []*Request
@@ -168,6 +173,19 @@ func (h *healthCheck) run() {
 	answerAll(dropped, Answer{Err: err, unsent: true})
 	if opened {
 		m.healthChanged(err)
+	}
+}
+
+// watchForStall returns a function that reports whether the process has stalled across the end of
+// a timeout that starts now. Call it once. A late return alone does not show that, because an
+// application's client may ignore deadlines.
+func watchForStall(timeout time.Duration) (stalled func() bool) {
+	var onTime atomic.Bool
+	due := time.Now().Add(timeout)
+	timer := time.AfterFunc(timeout, func() { onTime.Store(!isOverdue(due)) })
+	return func() bool {
+		timer.Stop()
+		return isOverdue(due) && !onTime.Load()
 	}
 }
 

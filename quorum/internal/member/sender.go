@@ -227,11 +227,12 @@ func (s *sender) wake() {
 		m.mu.Unlock()
 		return
 	}
+	stalled := isOverdue(s.timerAt)
 	s.timerAt = time.Time{}
 	expired, stuck := s.expire(now)
 	var dropped []*Request
 	err, opened := m.explainTimeout(errNodeTimeout), false
-	if stuck {
+	if stuck && !stalled {
 		dropped, opened = m.breaker.open(err)
 	}
 	start := s.needsWorker()
