@@ -1,6 +1,7 @@
 package redisnode
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -99,6 +100,7 @@ func (d *nodeDialer) sharedClient(lifetime context.Context, addr string) *redis.
 	options := d.optionsFor(lifetime, addr, maxElements)
 	options.PoolSize = 1 << 10
 	options.MaxIdleConns = MaxBatches
+	options.ConnMaxLifetime = cmp.Or(options.ConnMaxLifetime, maxConnectionAge)
 	return redis.NewClient(options)
 }
 

@@ -26,6 +26,14 @@ const (
 // vote again within a second.
 const ProbeInterval = 500 * time.Millisecond
 
+const (
+	// maxConnectionAge is the age at which connections are replaced. An address can move to a new
+	// server while the old one stays up, and no connection breaks then.
+	maxConnectionAge = time.Minute
+	// renewalRetryDelay is the shortest time between two tries to replace them.
+	renewalRetryDelay = 10 * time.Second
+)
+
 // A pool holds the connections that carry batches to one node.
 //
 // Connecting can take much longer than a reply: it may involve DNS, TLS, AUTH and a sidecar proxy
@@ -46,6 +54,7 @@ type pool struct {
 	open         int
 	dialing      int
 	lastDial     time.Time // when the newest dial started
+	lastRenewal  time.Time // when the newest renewal started
 	missingSince time.Time // when dialing started; zero if a connection exists or none is needed
 	schemeErr    error     // the last dial error, if it suggests a wrong URL scheme
 }
@@ -59,6 +68,7 @@ type connection struct {
 	pooled    bool          // reused from the pool, not newly made
 	answered  bool          // the node has replied since the connection was taken
 	idleSince time.Time
+	renewAt   time.Time   // zero: never
 	warm      atomic.Bool // the node has just replied, so the next use skips the liveness check
 
 	generation int64 // of the pool, when the connection was added
@@ -196,7 +206,7 @@ func (p *pool) connect(ctx context.Context) (*connection, error) {
 		}
 		return nil, err
 	}
-	conn.rtt = time.Since(connectedAt)
+	conn.rtt, conn.renewAt = time.Since(connectedAt), connectedAt.Add(maxConnectionAge)
 	return conn, nil
 }
 
@@ -207,7 +217,51 @@ func (p *pool) put(conn *connection) {
 		return
 	}
 	conn.answered, conn.idleSince = false, time.Now()
+	isOld := !conn.renewAt.IsZero() && conn.idleSince.After(conn.renewAt)
 	p.addIdle(conn)
+	if isOld {
+		p.startRenewal()
+	}
+}
+
+// startRenewal calls renew in the background, unless it has done so recently.
+func (p *pool) startRenewal() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if time.Since(p.lastRenewal) >= renewalRetryDelay {
+		p.lastRenewal = time.Now()
+		go p.renew(p.open)
+	}
+}
+
+// renew makes n connections, and then replaces all others at once, so that calls neither wait nor
+// alternate between two servers. If it cannot connect, the old connections stay in use.
+func (p *pool) renew(n int) {
+	ctx, cancel := context.WithTimeout(p.lifetime, p.timeout)
+	defer cancel()
+	made := make(chan *connection, n)
+	var dials sync.WaitGroup
+	for range n {
+		dials.Go(func() {
+			if conn, err := p.connect(ctx); err == nil {
+				made <- conn
+			}
+		})
+	}
+	dials.Wait()
+	close(made)
+	if len(made) == 0 {
+		return
+	}
+	p.mu.Lock()
+	p.open += len(made)
+	p.mu.Unlock()
+	p.retire()
+	p.onConnect()
+	for conn := range made {
+		conn.generation = p.generation.Load()
+		p.put(conn)
+	}
 }
 
 // addIdle adds a connection to the idle list. It then checks whether the node was closed in the
