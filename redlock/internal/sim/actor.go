@@ -49,6 +49,9 @@ func (a *actor) randomName() string { return string(rune('a' + a.rand.IntN(a.Nam
 func (a *actor) randomOptions() ([]redlock.LockOption, time.Duration) {
 	var opts []redlock.LockOption
 	ttl := a.TTL
+	if a.Slowness != 0 {
+		return nil, ttl // each option lets a lock end without a fault
+	}
 	if a.rand.IntN(4) == 0 {
 		ttl = max(a.TTL/time.Duration(1+a.rand.IntN(4)), 20*time.Millisecond) + 300*time.Microsecond
 		ttl = min(ttl, a.TTL)
@@ -102,6 +105,7 @@ func (a *actor) lockUnusedName() {
 	for range 4 {
 		l, err := a.client.TryLock(context.Background(), name)
 		a.event(a.actorID, "try "+name, err)
+		a.requireProgress(a.actorID, "cannot lock "+name, err)
 		if err == nil {
 			a.unlock(l)
 			return
@@ -200,6 +204,9 @@ func (a *actor) extend(l *redlock.Lock) {
 			a.checker.violation("%s: extended %q, but it is no longer valid", a.actorID, l.Name())
 		}
 	}
+	if ctx.Err() == nil {
+		a.requireProgress(a.actorID, "cannot extend "+l.Name(), err)
+	}
 	a.event(a.actorID, "extend "+l.Name(), err)
 }
 
@@ -215,5 +222,6 @@ func (a *actor) unlock(l *redlock.Lock) {
 	if err == nil {
 		a.counts.Unlocks.Add(1)
 	}
+	a.requireProgress(a.actorID, "cannot unlock "+l.Name(), err)
 	a.event(a.actorID, "unlock "+l.Name(), err)
 }

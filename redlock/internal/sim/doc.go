@@ -30,6 +30,8 @@
 //   - No validity is longer than the TTL minus the drift allowance.
 //   - Fencing tokens increase.
 //   - Every key except ql:node expires.
+//   - If slowness is the only fault, no lock is lost, an unused name can be locked, and Extend and
+//     Unlock succeed.
 //   - At the end, every name can be locked again, all keys are gone, and no goroutine is left (the
 //     bubble checks this).
 //

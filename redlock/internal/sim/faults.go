@@ -36,6 +36,7 @@ func (inj *faultInjector) setBaseline(f *fakenode.Faults) {
 }
 
 func (inj *faultInjector) run() {
+	inj.slowDown()
 	for range inj.FaultChanges {
 		select {
 		case <-time.After(upTo(inj.rand, inj.TTL)):

@@ -3,6 +3,8 @@ package sim
 import (
 	"math/rand/v2"
 	"time"
+
+	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // A Scenario holds the parameters of one simulation run, derived from a seed.
@@ -28,6 +30,9 @@ type Scenario struct {
 	// DataLoss makes nodes lose their data in more ways, and steps their clocks. It needs Guard.
 	// NoGuard disables every guard, to check that the simulation then finds two holders.
 	DataLoss, NoGuard bool
+
+	// Slowness, if set, is the only fault, and the clients must then make progress.
+	Slowness Slowness
 }
 
 // Stream numbers for rand.PCG. Each part of a scenario has its own stream, so that the parts do not
@@ -61,6 +66,16 @@ func NewScenario(seed uint64) *Scenario {
 	s.Skew = r.IntN(2) == 0
 	s.Guard = r.IntN(2) == 0
 	s.Load = r.IntN(2) == 0
+	return s
+}
+
+// NewSlowScenario returns a scenario with default timeouts, in which nothing fails but something is
+// slow. Nine consecutive seeds cover each kind of slowness on one, three and five nodes.
+func NewSlowScenario(seed uint64) *Scenario {
+	s := NewScenario(seed)
+	s.Nodes, s.Slowness = 1+2*int(seed%3), LongTrips+Slowness(seed/3%3)
+	s.TTL, s.NodeTimeout = redlock.DefaultTTL, redlock.DefaultTTL/4
+	s.Latency, s.FaultChanges, s.LateMessages = 0, 0, false
 	return s
 }
 

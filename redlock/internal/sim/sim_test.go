@@ -40,6 +40,14 @@ func TestSemaphore(t *testing.T) {
 	}
 }
 
+// TestSlowness runs scenarios with long round trips or stalls, and no other fault.
+// QUORUMLOCK_SCHEDULES and QUORUMLOCK_SEED apply.
+func TestSlowness(t *testing.T) {
+	n := seeded.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](27, 9))
+	first := seeded.Number(t, "QUORUMLOCK_SEED", 1)
+	runScenarios(t, n, func(i uint64) *Scenario { return NewSlowScenario(first + i) })
+}
+
 // runSeeds runs n scenarios and stops at the first failure. It runs several at a time, because each
 // often waits for its own goroutines.
 func runSeeds(t *testing.T, n uint64, seed func(i uint64) uint64) {
