@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
@@ -128,8 +129,7 @@ func (h *tickLog) hasResult(nodes int, by time.Time) bool {
 func (c *checker) onResultWrite(i int, e fakenode.Executed) {
 	for k := 1; k+2 < len(e.Args); k++ {
 		result, job := e.Args[k], e.Args[k+2]
-		if !strings.Contains(result, " ql1:") ||
-			e.Node.Hash("ql:h:ql:job:" + job)["e"+e.Args[k-1]] != result {
+		if !strings.Contains(result, " ql1:") || !acceptedResult(e, job, e.Args[k-1], result) {
 			continue
 		}
 		at, _ := strconv.ParseInt(e.Args[k-1], 10, 64)
@@ -139,6 +139,39 @@ func (c *checker) onResultWrite(i int, e fakenode.Executed) {
 			h.resultNodes, h.resultAt = h.resultNodes|1<<i, time.Now()
 		}
 		c.mu.Unlock()
+	}
+}
+
+// acceptedResult reports whether a call of the result script has stored a result. The same call can
+// prune an old tick with its new result. It refuses a result only for a newer entry, which stays.
+func acceptedResult(e fakenode.Executed, job, tick, result string) bool {
+	hash := e.Node.Hash("ql:h:ql:job:" + job)
+	pruned := e.Err == nil && hash["t"+tick] == "" && hash["e"+tick] == ""
+	return pruned || hash["e"+tick] == result
+}
+
+// The rerun of an old tick ends on a replica with a short history. It is not interrupted.
+func TestCheckerCountsAResultThatIsPrunedAtOnce(t *testing.T) {
+	t.Parallel()
+	const result = "7 2 ok 2000 55 ql1:r0/a\n"
+	for _, tc := range []struct {
+		name string
+		left map[string]string // in the job's hash after the call
+		err  error
+		want bool
+	}{
+		{"stored", map[string]string{"e1000": result}, nil, true},
+		{"pruned", map[string]string{"t2000": "8 run ql1:r1/b"}, nil, true},
+		{"refused", map[string]string{"t1000": "8 run ql1:r1/b"}, nil, false},
+		{"failed", map[string]string{"t2000": "8 run ql1:r1/b"}, errCut, false},
+	} {
+		c, n := newChecker(&cluster{scenario: &scenario{nodes: 1}}), fakenode.New("node")
+		n.SetHash("ql:h:ql:job:often", tc.left, 0)
+		c.onResultWrite(0, fakenode.Executed{Node: n, Script: "result", Err: tc.err,
+			Args: []string{"ql:h:ql:job:often", "ql:jobs", "1000", result, "8 30000", "often", "1"}})
+		if got := c.logOf(tickID{"often", 1000}).resultNodes != 0; got != tc.want {
+			t.Errorf("%s: counted the result: %v, want %v", tc.name, got, tc.want)
+		}
 	}
 }
 
