@@ -27,8 +27,14 @@ func (w *minorityWait) begin(a *attempt) {
 	w.begun = true
 	e := a.engine()
 	took := e.settings.Clock.Now().Mono - a.started.Mono
-	if patience, limited := e.group.Patience(took); limited {
-		wait, _ := e.group.MinorityWait(pending, took)
+	patience, limited := e.group.Patience(took)
+	wait, _ := e.group.MinorityWait(pending, took)
+	if a.tick != nil { // a tick with little time left needs half of it for the next rounds
+		if half := max((a.giveUpAt-e.group.Timestamp(time.Now()))/2, took); half < wait {
+			wait, limited = half, true
+		}
+	}
+	if limited {
 		w.over, w.splitEnds = time.After(clock.TimerDelay(wait)), time.Now().Add(2*patience)
 	}
 }

@@ -107,8 +107,8 @@ func TestResignDoesNotWaitForAStall(t *testing.T) {
 		time.Sleep(time.Second)
 		began := time.Now()
 		_ = e.Resign(t.Context())
-		if took := time.Since(began); took > 3*redlock.DefaultNodeTimeout {
-			t.Errorf("Resign took %v, want at most 3 x NodeTimeout", took)
+		if took := time.Since(began); took > e.access.NodeTimeout {
+			t.Errorf("Resign took %v, want at most the NodeTimeout of the request in flight", took)
 		}
 	})
 }

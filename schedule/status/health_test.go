@@ -30,7 +30,7 @@ func TestHealthReportsAnOutageAndNeverWaits(t *testing.T) {
 		a := f.replica("web-1")
 		a.Start()
 		probe := func(target string) result {
-			time.Sleep(2 * time.Second)
+			time.Sleep(3 * time.Second) // longer than NodeTimeout
 			began := time.Now()
 			got := get(f, status.Health(a.Scheduler), target)
 			if took := time.Since(began); took != 0 {

@@ -24,7 +24,7 @@ func (j *Job) closeOverdueRuns(ctx context.Context, r ledger.Snapshot, now time.
 		return retry
 	}
 	defer j.Host.EndClaim()
-	late := j.Claimer.ClaimLate(ctx, overdue[len(overdue)-1].Tick)
+	late := j.Claimer.ClaimLate(ctx, overdue[len(overdue)-1].Tick, false)
 	if late == nil {
 		return retry
 	}

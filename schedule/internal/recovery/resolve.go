@@ -21,7 +21,9 @@ var (
 //
 // Only the replica that commits ticks as missed or lost reports them.
 func (j *Job) resolveOne(ctx context.Context, b backlog, ticks []pastTick, now time.Time) backlog {
-	late := j.Claimer.ClaimLate(ctx, b.open[len(b.open)-1].Tick)
+	// A tick cannot be reported any more once the nodes have dropped the ticks that follow it.
+	urgent := len(ticks) > ticksPerScan && b.open[0].At.Before(ticks[len(ticks)-ticksPerScan].At)
+	late := j.Claimer.ClaimLate(ctx, b.open[len(b.open)-1].Tick, urgent)
 	if late == nil {
 		return b
 	}
