@@ -75,6 +75,7 @@ type tickLog struct {
 	commitTimes map[commit]time.Time
 	holder      string // the owner token of the run lock that caused a skip
 	reasons     map[string]int
+	overlapped  bool      // a replica passed ErrTickOverlap to Observer.Skipped
 	listedAt    time.Time // when a node first listed the tick as waiting
 
 	runs        []*attempt
@@ -259,7 +260,9 @@ func (c *checker) onSkipped(e schedule.TickEvent) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.logOf(idOf(e.Tick)).reasons[reason]++
+	h := c.logOf(idOf(e.Tick))
+	h.reasons[reason]++
+	h.overlapped = h.overlapped || errors.Is(e.Err, schedule.ErrTickOverlap)
 }
 
 // startNodeFault records that node i is faulty from now until done is called.

@@ -60,6 +60,8 @@ func (sc *scenario) run(counts *counts, trace *seeded.Trace) []string {
 	}
 	if cl.startNodes(); sc.checkpointed {
 		return cl.runCheckpointed()
+	} else if sc.slow.kind != "" {
+		return cl.runSlow()
 	}
 	if sc.sourced {
 		cl.table = newTable(cl)

@@ -55,7 +55,7 @@ func (c *checker) onClaim(e fakenode.Executed) {
 	const tick = 13 // the tenth argument, after the four keys
 	at, _ := strconv.ParseInt(e.Args[tick], 10, 64)
 	late := time.Since(time.UnixMilli(at))
-	if c.faultFree && c.evicts == "" && late > grace-time.Second {
+	if c.faultFree && c.evicts == "" && c.slow.kind == "" && late > grace-time.Second {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.Errorf("a claim came %v after its tick: %v", late, e.Args)

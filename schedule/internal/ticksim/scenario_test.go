@@ -45,6 +45,7 @@ type scenario struct {
 	operated  bool          // an operator acts on the jobs, and faults are more frequent
 	waiting   bool          // ticks wait for long runs; see wait_test.go
 	evicts    string        // the nodes' maxmemory-policy, if they evict; see eviction_test.go
+	slow      slowness      // the only fault, if it is set; see slow_test.go
 
 	checkpointed bool // all jobs have WithExactlyOnce; see once_test.go
 }
@@ -129,6 +130,9 @@ var newYork = func() *time.Location {
 
 // jobs returns the three jobs. Each has catch-up and three attempts in every second seed.
 func (sc *scenario) jobs() []jobConfig {
+	if sc.slow.kind != "" {
+		return slowJobs()
+	}
 	odd := settings{attempts: 1, history: 20}
 	even := settings{attempts: 3, catchUp: catchUpLast, history: 20}
 	if sc.evicts != "" {
