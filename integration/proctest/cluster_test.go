@@ -18,13 +18,13 @@ import (
 
 // An event is one line of a replica's output.
 type event struct {
-	Kind    string // ready, began or ended
+	Kind    string // ready, began or ended; with -plain also skipped or reported
 	Replica string
 	Tick    schedule.Tick
 	When    time.Time
 }
 
-// A cluster is three Redis nodes, and the events of all replicas that use them.
+// A cluster is some Redis nodes, and the events of all replicas that use them.
 type cluster struct {
 	*testing.T
 	nodes  redisproc.Nodes
@@ -36,9 +36,12 @@ type cluster struct {
 	hasAttempts func(event) bool // the job has WithAttempts on that replica; nil: none has
 }
 
-// newCluster starts the nodes. The test fails at its end if a tick ran twice.
-func newCluster(t *testing.T, ttl time.Duration) *cluster {
-	c := &cluster{T: t, nodes: redisproc.ForTest(t, 3), ttl: ttl, interrupted: map[string]bool{}}
+// newCluster starts three nodes. The test fails at its end if a tick ran twice.
+func newCluster(t *testing.T, ttl time.Duration) *cluster { return newClusterOf(t, 3, ttl) }
+
+// newClusterOf is newCluster for any number of nodes. A ttl of 0 selects the default timeouts.
+func newClusterOf(t *testing.T, nodes int, ttl time.Duration) *cluster {
+	c := &cluster{T: t, nodes: redisproc.ForTest(t, nodes), ttl: ttl, interrupted: map[string]bool{}}
 	c.group = replicaproc.ForTest[event](t, c.record)
 	cfg := redlock.Config{Addrs: c.nodes.Addrs(), TTL: ttl, NodeTimeout: ttl / 4}
 	var err error

@@ -11,6 +11,7 @@ import (
 	"io"
 	"log"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -21,7 +22,7 @@ import (
 
 var (
 	name    = flag.String("name", "", "name of the replica")
-	crontab = flag.String("crontab", "* * * * * *", "crontab of all jobs, with seconds")
+	crontab = flag.String("crontab", "* * * * * *", "crontab with seconds; # is 3 x the job's number")
 	jobs    = flag.Int("jobs", 1, "number of jobs")
 	takes   = flag.Duration("takes", 0, "duration of each run")
 	ttl     = flag.Duration("ttl", 0, "TTL of the client's locks")
@@ -41,7 +42,8 @@ func main() {
 	s, err := schedule.New(client, schedulerOptions()...)
 	check(err)
 	for i := range *jobs {
-		_, err := s.Add(fmt.Sprint("job-", i), gocron.CronJob(*crontab, true), run, options(i)...)
+		when := gocron.CronJob(strings.ReplaceAll(*crontab, "#", fmt.Sprint(3*i)), true)
+		_, err := s.Add(fmt.Sprint("job-", i), when, run, options(i)...)
 		check(err)
 	}
 	s.Start()
