@@ -23,9 +23,10 @@ const (
 )
 
 // NewWindow returns the limit on concurrent claims that all Claimers of a Scheduler or Locker
-// share.
+// share. It stops growing long before claims time out, because a longer queue at the nodes would
+// make a frequent job miss its tick.
 func NewWindow(nodeTimeout time.Duration) *window.Window {
-	return window.New(initialClaims, maxClaims, nodeTimeout/8)
+	return window.New(initialClaims, maxClaims, min(nodeTimeout, redlock.DefaultNodeTimeout)/8)
 }
 
 // queueDelay returns how far a claim moves back in the Window's queue. The delay is random, so
