@@ -52,6 +52,24 @@ func TestWithAMajorityFrozenThePageSaysSoWithin300ms(t *testing.T) {
 	}
 }
 
+func TestAFrozenMinorityDelaysThePageOnlyBriefly(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
+		a.add("sync", nightly, takes(0, nil))
+		a.Start()
+		f.until("00:00:25")
+		f.freeze(1)
+		for range 3 {
+			began := time.Now()
+			get(f, status.Page(a.Scheduler), "/").is(200).says("2 of 3")
+			if took := time.Since(began); took > 700*time.Millisecond {
+				f.Errorf("the page took %v, want at most 700 ms", took)
+			}
+			time.Sleep(1100 * time.Millisecond)
+		}
+	})
+}
+
 func checkPageWithFrozenNodes(f *fixture, seenBefore bool) {
 	a := f.replica("web-1")
 	a.add("sync", minutely, takes(0, errors.New("broken")))
@@ -91,7 +109,7 @@ func TestAFrozenMinorityHidesNothing(t *testing.T) {
 		f.until("00:01:10")
 		f.freeze(1)
 		get(f, status.Page(a.Scheduler), "/").lacks("may be missing").
-			says("Ran at 00:01", "2 of 3 nodes vote", "node-0:6379 no answer in time")
+			says("Ran at 00:01", "2 of 3 nodes vote", "node-0:6379 does not answer")
 	})
 }
 

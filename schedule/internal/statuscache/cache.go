@@ -104,22 +104,25 @@ func (c *Cache) readLocal() {
 		defer close(checked)
 		c.checkNodes()
 	}()
+	// A check that takes longer continues, and Nodes shows its node as not answering.
+	defer await(context.Background(), checked, unresponsiveAfter)
 	await(context.Background(), checked, checkHeadStart)
 	names, old := c.replica.LocalNames(), c.Local()
 	if n := len(old.Jobs); KeepsLonger(n) && !old.Failed && time.Since(old.ended) < HistoryTTL(n) {
-		<-checked
 		return
 	}
 	fresh := c.readHistories(names, old)
 	if len(names) == 0 { // without jobs, only the checks show whether a majority answers
-		if <-checked; !c.majorityAnswers() {
+		if !await(context.Background(), checked, unresponsiveAfter) && !c.majorityAnswers() {
+			<-checked
+		}
+		if !c.majorityAnswers() {
 			fresh.At, fresh.Failed = old.At, true
 		}
 	}
 	c.mu.Lock()
 	c.local = fresh
 	c.mu.Unlock()
-	<-checked
 }
 
 // HistoryTTL returns how long the histories of the given number of jobs are reused.

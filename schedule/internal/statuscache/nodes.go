@@ -68,13 +68,17 @@ func (c *Cache) isMajority(counts func(quorum.NodeReport) bool) bool {
 	return n >= vote.Majority(len(all))
 }
 
-// checkNodes checks each node separately, so that the page can show which nodes are slow.
+// checkNodes checks each node separately, so that the page can show which nodes are slow. It
+// skips a node whose previous check is still in flight.
 func (c *Cache) checkNodes() {
 	var all sync.WaitGroup
 	defer all.Wait()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range c.checks {
+		if !c.checks[i].sentAt.IsZero() {
+			continue
+		}
 		c.checks[i].sentAt = time.Now()
 		all.Go(func() {
 			report := c.engine.Check(context.Background(), i)

@@ -60,8 +60,8 @@
 // nothing else fails and ql:node stays, every tick must start on time.
 //
 // TestSlowness has no fault but long round trips or stalls, of up to 700 ms, on one, three and five
-// nodes. It excuses nothing. Each tick of a minutely job runs. Each tick of a job every second runs,
-// or is skipped or reported while the slowness lasts.
+// nodes. It excuses nothing. Each tick of a minutely job runs. Each tick of a job every second
+// runs, or is skipped or reported while the slowness lasts.
 //
 // A checker accepts a deviation only with an excuse from excuses_test.go, which quotes
 // docs/guarantees.md. testdata has each test's usual share of each excuse, and a run fails if a
