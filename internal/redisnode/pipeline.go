@@ -55,22 +55,21 @@ func (m *message) wireScript() *script.Script {
 type wireBuffer struct {
 	messages    []*message
 	args        []any
-	sentScripts []string // SHAs of the scripts whose text is in this pipeline
+	commands    []redis.Cmder // of this pipeline
+	sentScripts []string      // SHAs of the scripts whose text is in this pipeline
 
 	keys map[string]bool // ordering keys of the messages
 
-	retained bool // a hook may retain the commands, so the buffer must not be reused
+	retained bool // a hook may retain the commands, so they share no memory that is reused
 }
 
 var wireBuffers = sync.Pool{New: func() any { return &wireBuffer{keys: make(map[string]bool)} }}
 
-// wireBufferFor returns a buffer for a batch to n. A user's client gets a new buffer each time,
-// because its hooks may retain the commands.
+// wireBufferFor returns a buffer for a batch to n. Only a user's client has hooks.
 func wireBufferFor(n *RedisNode) *wireBuffer {
-	if n.pool != nil {
-		return wireBuffers.Get().(*wireBuffer)
-	}
-	return &wireBuffer{keys: make(map[string]bool), retained: true}
+	w := wireBuffers.Get().(*wireBuffer)
+	w.retained = n.pool == nil
+	return w
 }
 
 // Buffers that have outgrown these limits are not reused.
@@ -81,8 +80,11 @@ const (
 
 // free empties the buffer and returns it to the pool, if it can be reused.
 func (w *wireBuffer) free() {
-	if w.retained || cap(w.messages) > maxPooledMessages || cap(w.args) > maxPooledArgs {
+	if cap(w.messages) > maxPooledMessages || cap(w.args) > maxPooledArgs {
 		return
+	}
+	if w.retained {
+		clear(w.messages[:cap(w.messages)])
 	}
 	for _, m := range w.messages[:cap(w.messages)] {
 		if m != nil {
@@ -90,6 +92,7 @@ func (w *wireBuffer) free() {
 		}
 	}
 	clear(w.args[:cap(w.args)])
+	clear(w.commands[:cap(w.commands)])
 	clear(w.keys)
 	w.messages, w.args, w.sentScripts = w.messages[:0], w.args[:0], w.sentScripts[:0]
 	wireBuffers.Put(w)

@@ -63,10 +63,11 @@ type pool struct {
 // and checks that the connection is alive before reusing it.
 type connection struct {
 	client    *redis.Client
-	netConn   net.Conn      // of client
-	rtt       time.Duration // round-trip time when the connection was new
-	pooled    bool          // reused from the pool, not newly made
-	answered  bool          // the node has replied since the connection was taken
+	pipe      redis.Pipeliner // of client, for batches
+	netConn   net.Conn        // of client
+	rtt       time.Duration   // round-trip time when the connection was new
+	pooled    bool            // reused from the pool, not newly made
+	answered  bool            // the node has replied since the connection was taken
 	idleSince time.Time
 	renewAt   time.Time   // zero: never
 	warm      atomic.Bool // the node has just replied, so the next use skips the liveness check
@@ -192,6 +193,7 @@ func (p *pool) connect(ctx context.Context) (*connection, error) {
 		return nil
 	}
 	conn.client = redis.NewClient(&options)
+	conn.pipe = conn.client.Pipeline()
 	// go-redis honors only the deadline of ctx, which may be far off when the node is closed.
 	defer context.AfterFunc(p.lifetime, func() { conn.client.Close() })()
 	err := conn.client.Ping(ctx).Err()

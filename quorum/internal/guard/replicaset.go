@@ -55,8 +55,10 @@ func (s *replicaSet) observe(
 	r redisnode.Replication, record string, at clock.Reading,
 ) (outdated bool) {
 	id, number, _ := strings.Cut(record, " ")
-	if n, err := strconv.Atoi(number); err == nil && id == r.Identity {
-		s.servers = n
+	if id == r.Identity {
+		if n, err := strconv.Atoi(number); err == nil {
+			s.servers = n
+		}
 	}
 	s.connected = r.Replicas
 	if 2*(1+r.Replicas) > s.servers {
