@@ -30,16 +30,22 @@ type lockCase struct {
 // name, so that the table shows the median lock.
 const occasional = 100 * time.Millisecond
 
+// loneTurn is the length of a single caller's turn. Short turns expose all libraries to the same
+// noise. Many callers need a longer turn to reach their steady state.
+const loneTurn = 50 * time.Millisecond
+
 // locks is the suite of that name.
 func locks(ctx context.Context, r *run) (t report.Table, err error) {
 	r.rounds, r.duration = cmp.Or(r.rounds, 5), cmp.Or(r.duration, 700*time.Millisecond)
 	t = report.Table{
 		Title: "Lock and unlock without contention", Columns: turnColumns,
 		Method: fmt.Sprintf("An operation is one lock and its unlock. All callers are in one"+
-			" process, and each has its own name. The libraries take turns for %v, in %d rounds."+
+			" process, and each has its own name. Each library runs for %v in each of %d rounds,"+
+			" in random order; a single caller does so in turns of %v. \"own client\" passes"+
+			" go-redis clients with default options in Config.Redis, instead of Config.Addrs."+
 			" The bare scripts are quorumlock's, sent to a majority without a library. With"+
 			" \"fsync\", the node has appendfsync always. An occasional lock has a new name, and"+
-			" follows %v of idleness.", r.duration, r.rounds, occasional),
+			" follows %v of idleness.", r.duration, r.rounds, loneTurn, occasional),
 	}
 	durable, err := startNodes(ctx, 1, redisproc.WithConfig("appendonly yes", "appendfsync always"))
 	if err != nil {
@@ -48,6 +54,7 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 	defer func() { err = errors.Join(err, durable.Close()) }()
 	for _, c := range []lockCase{
 		{"1 node, occasional", r.nodes[:1], 1, occasional},
+		{"3 nodes, 1 caller, 5 ms apart", r.nodes[:3], 1, 5 * time.Millisecond},
 		{"5 nodes, 1 caller, 5 ms apart", r.nodes, 1, 5 * time.Millisecond},
 		{"5 nodes, 1 caller", r.nodes, 1, 0},
 		{"5 nodes, 64 callers", r.nodes, 64, 0},
@@ -61,8 +68,12 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 			continue
 		}
 		turns := *r
-		if c.pause == occasional {
-			turns.rounds *= max(1, int(r.duration/occasional))
+		if c.callers == 1 {
+			turns.duration = min(r.duration, max(loneTurn, c.pause))
+			turns.rounds *= int(r.duration / turns.duration)
+		}
+		if c.pause == occasional { // single locks vary so much that a median needs about 100
+			turns.rounds *= 3
 		}
 		all, err := c.open(ctx, r.libraries)
 		if err == nil {
@@ -77,8 +88,9 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 
 // open returns the libraries and the baseline. The caller closes them, even after an error.
 func (c lockCase) open(ctx context.Context, libs []peers.Library) (all []contestant, err error) {
+	libs = slices.Insert(slices.Clone(libs), 1, peers.OwnClient())
 	if len(c.nodes) == 1 {
-		libs = append(slices.Clip(libs), peers.Redislock())
+		libs = append(libs, peers.Redislock())
 	}
 	for _, lib := range libs {
 		client, err := lib.Open(ctx, c.nodes.Addrs(), nil)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"runtime"
 	"time"
 
@@ -51,14 +52,13 @@ var turnColumns = []report.Column{
 	{Name: "failed"},
 }
 
-// takeTurns lets the contestants run one after another in each round, and adds a row for each.
+// takeTurns lets the contestants run in random order in each round, and adds a row for each.
 func (r *run) takeTurns(
 	ctx context.Context, t *report.Table, label string, nodes redisproc.Nodes, all []contestant,
 ) error {
 	samples := make([][]sample, len(all))
-	for round := range r.rounds {
-		for i := range all {
-			i = (i + round) % len(all) // rotate, so that no contestant is always first
+	for range r.rounds {
+		for _, i := range rand.Perm(len(all)) {
 			s, err := all[i].takeTurn(ctx, nodes, r.duration)
 			if err != nil {
 				return fmt.Errorf("%s, %s: %w", label, all[i].name, err)
@@ -83,6 +83,8 @@ func (r *run) takeTurns(
 	return nil
 }
 
+// takeTurn measures one turn. It forces no garbage collection first. That would empty the pools and
+// shrink the stacks of idle goroutines, and a service does not do it before each lock.
 func (c *contestant) takeTurn(
 	ctx context.Context, nodes redisproc.Nodes, d time.Duration,
 ) (sample, error) {
@@ -91,7 +93,6 @@ func (c *contestant) takeTurn(
 	if err := resetCommandStats(ctx, nodes); err != nil {
 		return sample{}, err
 	}
-	runtime.GC()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	done := c.run(ctx, d)

@@ -45,6 +45,21 @@ func OpenQuorumlock(configure func(*redlock.Config)) OpenFunc {
 	}
 }
 
+// OwnClient returns quorumlock on go-redis clients with default options, as a service passes them.
+func OwnClient() Library { return Library{Name: "quorumlock, own client", Open: openOwnClient} }
+
+func openOwnClient(_ context.Context, addrs []string, dial Dialer) (_ Client, err error) {
+	q, cfg := &Quorumlock{}, redlock.Config{Logger: slog.New(slog.DiscardHandler)}
+	for _, addr := range addrs {
+		client := redis.NewClient(&redis.Options{Addr: addr, Dialer: dial})
+		q.Redis, cfg.Redis = append(q.Redis, client), append(cfg.Redis, client)
+	}
+	if q.Client, err = redlock.New(cfg); err != nil {
+		return nil, errors.Join(err, CloseAll(q.Redis))
+	}
+	return q, nil
+}
+
 // Lock implements Client.
 func (q *Quorumlock) Lock(ctx context.Context, name string) (Lock, error) {
 	lock, err := q.Client.Lock(ctx, name)
