@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,6 +26,8 @@ const ttl = 3 * time.Second
 type fixture struct {
 	*testing.T
 	*Cluster
+
+	direct atomic.Bool // see loggingClient
 }
 
 func newFixture(t *testing.T, count int, opts ...Option) *fixture {

@@ -39,6 +39,7 @@ type entry struct {
 	Kind, Name   string
 	Token        uint64
 	Contended    bool // for kindFailed: another client held the lock
+	Direct       bool // for kindEnded: Unlock sent its own request
 	Call, Return int64
 }
 
@@ -153,7 +154,7 @@ func (h *history) check(name string) (result porcupine.CheckResult, htmlPath str
 
 // A tally counts the events that make a history meaningful.
 type tally struct {
-	operations, attempts, contended, handoffs, faults int
+	operations, attempts, contended, handoffs, direct, faults int
 }
 
 func (h *history) tally() (t tally) {
@@ -167,6 +168,10 @@ func (h *history) tally() (t tally) {
 			if e.Contended {
 				t.contended++
 			}
+		case kindEnded:
+			if e.Direct {
+				t.direct++
+			}
 		case kindAcquired:
 			t.attempts++
 			if last, ok := lastHolder[e.Name]; ok && last != e.Client {
@@ -179,8 +184,9 @@ func (h *history) tally() (t tally) {
 }
 
 func (t tally) String() string {
-	return fmt.Sprintf("%d operations, %d of %d attempts contended, %d hand-offs, %d faults",
-		t.operations, t.contended, t.attempts, t.handoffs, t.faults)
+	return fmt.Sprintf("%d operations, %d of %d attempts contended, %d hand-offs,"+
+		" %d direct unlocks, %d faults",
+		t.operations, t.contended, t.attempts, t.handoffs, t.direct, t.faults)
 }
 
 // parseHistory builds a history from lines such as "1 acquire 7 10-20": client, kind, token,

@@ -1,12 +1,15 @@
 package integration
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
+	"runtime/debug"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,11 +22,31 @@ import (
 
 // Tests of docs/redis.md: services that have only one Redis, in each of its setups.
 
-// loggingClient is like admittedClient, but the client logs to the test's output.
+// loggingClient is like admittedClient, but the client logs to the test's output. Its next request
+// takes the direct path.
 func (f *fixture) loggingClient(cfg redlock.Config) *redlock.Client {
 	f.Helper()
 	cfg.Logger = slog.New(slog.NewTextHandler(f.Output(), nil))
-	return f.admittedClient(cfg)
+	cfg.Observer = observeDirect(&f.direct)
+	c := f.admittedClient(cfg)
+	f.waitForDirect(c)
+	return c
+}
+
+// observeDirect returns an Observer that stores whether the last Unlock sent its own request.
+func observeDirect(direct *atomic.Bool) *redlock.Observer {
+	return &redlock.Observer{Freed: func(redlock.Event) {
+		direct.Store(bytes.Contains(debug.Stack(), []byte("sendDirectly")))
+	}}
+}
+
+// waitForDirect locks and unlocks with a loggingClient until the caller sends its own requests.
+func (f *fixture) waitForDirect(c *redlock.Client) {
+	f.Helper()
+	f.waitFor(20*time.Second, "a lone caller takes the direct path", func() bool {
+		l, err := c.TryLock(f.Context(), "direct")
+		return err == nil && l.Unlock(f.Context()) == nil && f.direct.Load()
+	})
 }
 
 // wantOutage waits until c gets a lock again. At least minOutage must have passed since start.
@@ -35,6 +58,7 @@ func (f *fixture) wantOutage(c *redlock.Client, start time.Time, minOutage time.
 	if took < minOutage-100*time.Millisecond {
 		f.Errorf("locks again after %v, want at least %v", took, minOutage)
 	}
+	f.waitForDirect(c)
 }
 
 // A held lock survives a restart if its key does.

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -47,6 +48,7 @@ func (t tally) isMeaningful() bool {
 type historyRunner struct {
 	*fixture
 	proxies []Proxies // by process
+	faults  []faultType
 	random  *rand.Rand
 	history history
 	names   []string
@@ -79,9 +81,8 @@ type faultType struct {
 	end   func(r *historyRunner, node, process int) error
 }
 
-// faultTypes are the faults under which a lock must have one holder and growing tokens. Only one
-// node's clock is stepped, because a step on a majority is outside the guarantees
-// (docs/guarantees.md).
+// faultTypes are the faults under which a lock must have one holder and growing tokens. A fault of
+// several nodes also applies to a single one.
 var faultTypes = []faultType{
 	{"node killed, started empty",
 		func(r *historyRunner, n, _ int) error { return r.Nodes[n].Kill() },
@@ -90,20 +91,8 @@ var faultTypes = []faultType{
 		func(r *historyRunner, n, _ int) error { return r.Nodes[n].Stop() },
 		func(r *historyRunner, n, _ int) error { return r.Nodes[n].Start() }},
 	{"three nodes killed, started empty",
-		func(r *historyRunner, n, _ int) error {
-			return errors.Join(r.Nodes[n].Kill(), r.Nodes[(n+1)%5].Kill(), r.Nodes[(n+2)%5].Kill())
-		},
-		func(r *historyRunner, n, _ int) error {
-			return errors.Join(r.Nodes[n].StartEmpty(), r.Nodes[(n+1)%5].StartEmpty(),
-				r.Nodes[(n+2)%5].StartEmpty())
-		}},
-	{"two nodes frozen",
-		func(r *historyRunner, n, _ int) error {
-			return errors.Join(r.Nodes[n].Pause(), r.Nodes[(n+1)%5].Pause())
-		},
-		func(r *historyRunner, n, _ int) error {
-			return errors.Join(r.Nodes[n].Unpause(), r.Nodes[(n+1)%5].Unpause())
-		}},
+		onNodes(3, (*Node).Kill), onNodes(3, (*Node).StartEmpty)},
+	{"two nodes frozen", onNodes(2, (*Node).Pause), onNodes(2, (*Node).Unpause)},
 	{"a process cut off from three nodes", onWorkerProxies(3, (*Proxy).Cut), healWorkerProxies},
 	{"a process loses three nodes' replies", onWorkerProxies(3, (*Proxy).LoseReplies),
 		healWorkerProxies},
@@ -120,16 +109,10 @@ var faultTypes = []faultType{
 		}
 		return errors.Join(errs...)
 	}, nil},
-	{"the last node's clock stepped an hour ahead, then corrected",
-		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(time.Hour) },
-		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(-time.Hour) }},
-	{"the last node's clock stepped back by a second, then corrected",
-		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(-time.Second) },
-		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(time.Second) }},
 	{"data flushed on one node, scripts on another",
 		func(r *historyRunner, n, _ int) error {
 			_, err := r.Nodes[n].Do(r.Context(), "FLUSHALL")
-			_, other := r.Nodes[(n+1)%5].Do(r.Context(), "SCRIPT", "FLUSH")
+			_, other := r.Nodes[(n+1)%len(r.Nodes)].Do(r.Context(), "SCRIPT", "FLUSH")
 			return errors.Join(err, other)
 		}, nil},
 	{"a process frozen",
@@ -140,14 +123,37 @@ var faultTypes = []faultType{
 		func(r *historyRunner, _, p int) error { r.spawn(p); return nil }},
 }
 
+// clockFaults need five nodes, because a step on a majority is outside the guarantees
+// (docs/guarantees.md).
+var clockFaults = []faultType{
+	{"the last node's clock stepped an hour ahead, then corrected",
+		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(time.Hour) },
+		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(-time.Hour) }},
+	{"the last node's clock stepped back by a second, then corrected",
+		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(-time.Second) },
+		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(time.Second) }},
+}
+
+// onConsecutive calls do for at most count consecutive items, starting at first.
+func onConsecutive[T any](items []T, first, count int, do func(T) error) error {
+	var errs []error
+	for i := range min(count, len(items)) {
+		errs = append(errs, do(items[(first+i)%len(items)]))
+	}
+	return errors.Join(errs...)
+}
+
+// onNodes returns a fault that affects count consecutive nodes.
+func onNodes(count int, inject func(*Node) error) func(*historyRunner, int, int) error {
+	return func(r *historyRunner, node, _ int) error {
+		return onConsecutive(r.Nodes, node, count, inject)
+	}
+}
+
 // onWorkerProxies returns a fault that affects one process's proxies to count consecutive nodes.
 func onWorkerProxies(count int, inject func(*Proxy) error) func(*historyRunner, int, int) error {
 	return func(r *historyRunner, node, process int) error {
-		var errs []error
-		for i := range count {
-			errs = append(errs, inject(r.proxies[process][(node+i)%5]))
-		}
-		return errors.Join(errs...)
+		return onConsecutive(r.proxies[process], node, count, inject)
 	}
 }
 
@@ -162,7 +168,7 @@ func healWorkerProxies(r *historyRunner, _, process int) error {
 // inject starts one fault, and ends it after a random time.
 func (r *historyRunner) inject(ft faultType) {
 	r.Helper()
-	node, process := r.random.IntN(5), r.random.IntN(processes)
+	node, process := r.random.IntN(len(r.Nodes)), r.random.IntN(processes)
 	f := fault{name: fmt.Sprintf("%s (node %d, process %d)", ft.name, node, process),
 		begin: monotonic.Now()}
 	r.must(ft.begin(r, node, process))
@@ -193,9 +199,9 @@ func (r *historyRunner) record(number int) *history {
 		r.history.entries = r.group.Events(nil)
 		return r.history.tally().isMeaningful()
 	}
-	order := r.random.Perm(len(faultTypes))
+	order := r.random.Perm(len(r.faults))
 	for i, end := 0, time.Now().Add(historyTimeout); !enough() && time.Now().Before(end); i++ {
-		r.inject(faultTypes[order[i%len(order)]])
+		r.inject(r.faults[order[i%len(order)]])
 	}
 	var stopping sync.WaitGroup
 	for _, w := range r.workers {
@@ -213,17 +219,31 @@ func (r *historyRunner) record(number int) *history {
 // other tests would cause more timeouts than locks.
 func TestHistories(t *testing.T) {
 	count := uintFromEnv(t, "QUORUMLOCK_HISTORIES", long.Size[uint64](6, 2))
+	checkHistories(newFixture(t, 5, WithClock(), persistent), count,
+		slices.Concat(faultTypes, clockFaults))
+}
+
+// TestHistoriesOnOneNode checks a sixth as many histories. Each client has one caller, which
+// therefore takes the direct path.
+func TestHistoriesOnOneNode(t *testing.T) {
+	count := (uintFromEnv(t, "QUORUMLOCK_HISTORIES", 6) + 5) / 6
+	if sum := checkHistories(newFixture(t, 1, persistent), count, faultTypes); sum.direct == 0 {
+		t.Errorf("no caller took the direct path: %v", sum)
+	}
+}
+
+// checkHistories records and checks count histories, and returns the sum of their tallies.
+func checkHistories(f *fixture, count uint64, faults []faultType) (sum tally) {
+	t := f.T
 	seed := uintFromEnv(t, "QUORUMLOCK_SEED", rand.Uint64()>>1)
 	t.Logf("QUORUMLOCK_SEED=%d", seed)
-	r := &historyRunner{fixture: newFixture(t, 5, WithClock(), persistent),
-		random: rand.New(rand.NewPCG(seed, 0))}
+	r := &historyRunner{fixture: f, faults: faults, random: rand.New(rand.NewPCG(seed, 0))}
 	r.admittedClient(redlock.Config{TTL: historyTTL})
 	for range processes {
 		proxies, err := r.NewProxies()
 		r.must(err)
 		r.proxies = append(r.proxies, proxies)
 	}
-	var sum tally
 	for i := range int(count) {
 		h := r.record(i)
 		result, htmlPath, err := h.check(fmt.Sprintf("seed-%d-history-%d", seed, i))
@@ -240,9 +260,11 @@ func TestHistories(t *testing.T) {
 		sum.attempts += got.attempts
 		sum.contended += got.contended
 		sum.handoffs += got.handoffs
+		sum.direct += got.direct
 		sum.faults += got.faults
 	}
 	t.Logf("all %d: %v; none illegal", count, sum)
+	return sum
 }
 
 func uintFromEnv(t *testing.T, variable string, fallback uint64) uint64 {

@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorumlock/quorumlock/integration/internal/monotonic"
@@ -52,13 +53,15 @@ func runWorker(text string) {
 	}
 	var clients sync.WaitGroup
 	for _, number := range cfg.Clients {
+		c := &recordingClient{number: number, names: cfg.Names, write: write, ttl: cfg.TTL,
+			random: rand.New(rand.NewPCG(cfg.Seed, uint64(number)))}
 		client, err := redlock.New(redlock.Config{Addrs: cfg.Addrs, TTL: cfg.TTL,
+			Observer: observeDirect(&c.direct),
 			Identity: fmt.Sprint("client ", number), Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			log.Fatal(err)
 		}
-		c := &recordingClient{client: client, number: number, names: cfg.Names, write: write,
-			ttl: cfg.TTL, random: rand.New(rand.NewPCG(cfg.Seed, uint64(number)))}
+		c.client = client
 		clients.Go(func() {
 			for ctx.Err() == nil {
 				c.step(ctx)
@@ -77,6 +80,7 @@ type recordingClient struct {
 	ttl    time.Duration
 	random *rand.Rand
 	write  func(entry)
+	direct atomic.Bool // see observeDirect
 }
 
 // step tries to get a lock, and on success holds it for a while.
@@ -142,6 +146,7 @@ func (c *recordingClient) hold(ctx context.Context, l *redlock.Lock, last entry)
 			_ = l.Unlock(ctx)
 		}
 		e.Kind, e.Call, e.Return = kindEnded, last.Return, monotonic.Now()
+		e.Direct = c.direct.Swap(false)
 		c.write(e)
 		_ = l.Unlock(ctx)
 		return
