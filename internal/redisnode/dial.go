@@ -86,10 +86,11 @@ func (d *nodeDialer) optionsFor(
 // node returns a node for the server at addr.
 func (d *nodeDialer) node(name, addr string) *RedisNode {
 	node := &RedisNode{name: name, timeout: d.timeout, connectTimeout: d.connectTimeout}
-	singleConn := d.optionsFor(context.Background(), addr, maxElements)
+	node.pool = newPool(redis.Options{}, d.connectTimeout, func() { node.newConnection.Store(true) })
+	singleConn := d.optionsFor(node.pool.lifetime, addr, maxElements) // Close ends calls in flight
 	singleConn.PoolSize, singleConn.PipelinePoolSize = 1, -1
 	singleConn.ConnMaxIdleTime = -1 // TCP keep-alives detect dead connections
-	node.pool = newPool(*singleConn, d.connectTimeout, func() { node.newConnection.Store(true) })
+	node.pool.options = *singleConn
 	node.client = d.sharedClient(node.pool.lifetime, addr)
 	return node
 }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
 )
 
@@ -23,4 +24,23 @@ func TestClosingThePoolEndsAWaitingProbe(t *testing.T) {
 			t.Errorf("got %v, want %v", err, redis.ErrClosed)
 		}
 	})
+}
+
+// Client.Close does not wait for a silent minority, so the call would outlive it.
+func TestClosingTheNodeEndsACallInFlight(t *testing.T) {
+	t.Parallel()
+	n, err := Dial(miniredis.RunT(t).Addr(), time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	deadline := time.Now().Add(20 * time.Second)
+	ctx, cancel := context.WithDeadline(t.Context(), deadline)
+	defer cancel()
+	err = n.withConnection(ctx, false, func(ctx context.Context, c *connection) error {
+		n.Close()
+		return c.client.BLPop(ctx, 0, "empty").Err()
+	})
+	if !time.Now().Before(deadline) {
+		t.Errorf("got %v at the call's deadline, want an error at once", err)
+	}
 }
