@@ -7,7 +7,7 @@ import "time"
 // The callbacks run synchronously and concurrently, some on goroutines that also deliver the nodes'
 // answers. They must return quickly and must not call the client. A slow callback delays other
 // calls but never hides a loss, because the context of a lost lock ends before any callback runs. A
-// panic in a callback ends the process.
+// panic in a callback ends the process, or reaches the caller of the method that caused it.
 type Observer struct {
 	Round  func(Round)      // a request to the nodes was decided
 	Gained func(Event)      // a lock was won

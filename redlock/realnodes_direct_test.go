@@ -180,11 +180,15 @@ func TestRealAClientWorksAfterAPanicInADirectUnlock(t *testing.T) {
 			panic("in a callback")
 		}
 	}}})
+	l := f.mustLock(c, "panic")
 	func() {
 		defer func() { _ = recover() }()
-		_ = f.mustLock(c, "panic").Unlock(t.Context())
+		_ = l.Unlock(t.Context())
 		t.Error("Unlock returned, want the panic")
 	}()
+	var unlocked atomic.Bool
+	go func() { unlocked.Store(l.Unlock(t.Context()) == nil) }() // as Do does while it unwinds
+	waitUntil(t, "a second Unlock succeeds", unlocked.Load)
 	_, err := c.TryLock(t.Context(), "k")
 	f.must(err)
 }

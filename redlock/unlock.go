@@ -86,8 +86,8 @@ func (l *Lock) release(ctx context.Context) *releaseCall {
 	l.lastRelease = call
 	keep := max(l.options.minHold-call.held, 0)
 	l.mu.Unlock()
-	defer l.mu.Lock()
 	l.hold.ReleaseContext(ctx, keep, call.decided)
+	l.mu.Lock() // not deferred: the Observer may panic on this goroutine
 	return call
 }
 
@@ -122,6 +122,7 @@ func (call *releaseCall) checkForLoss(got quorum.ReleaseResult) {
 
 // finish records the outcome of the release, and wakes the callers of Unlock.
 func (call *releaseCall) finish(got quorum.ReleaseResult, err error) {
+	defer call.wg.Done()
 	l, c := call.lock, call.lock.client
 	l.mu.Lock()
 	if round, ok := err.(*RoundError); ok && call.lostBefore {
@@ -141,7 +142,6 @@ func (call *releaseCall) finish(got quorum.ReleaseResult, err error) {
 	if err == nil {
 		c.cfg.Observer.freed(Event{Name: l.name, Token: l.fencing, Held: call.held})
 	}
-	call.wg.Done()
 }
 
 // releaseError returns the error for the result of a release, or nil on success. lostBefore means
