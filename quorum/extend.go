@@ -35,7 +35,8 @@ func (h *Hold) Extend(ttl time.Duration, renewCounter bool,
 	h.ExtendContext(context.Background(), ttl, renewCounter, decided, complete)
 }
 
-// ExtendContext is like Extend, and passes the values of ctx to the hooks of go-redis.
+// ExtendContext is like Extend, and passes the values of ctx to the hooks of go-redis. The deadline
+// of ctx shortens the wait for the nodes, but not below Settings.NodeTimeout.
 func (h *Hold) ExtendContext(ctx context.Context, ttl time.Duration, renewCounter bool,
 	decided func(Extension), complete func(missing vote.Set),
 ) {
@@ -62,8 +63,11 @@ func (h *Hold) ExtendContext(ctx context.Context, ttl time.Duration, renewCounte
 		}
 		complete(missing)
 	}
-	r.send(e.commands.Extend(h.name, h.token, ttl, renewCounter), h.Voters(), h.Touched(),
-		e.requestTimeout(ttl))
+	timeout := e.requestTimeout(ttl)
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = min(timeout, max(time.Until(deadline), e.settings.NodeTimeout))
+	}
+	r.send(e.commands.Extend(h.name, h.token, ttl, renewCounter), h.Voters(), h.Touched(), timeout)
 }
 
 // Repair sets the key on nodes that lack it. It does not block, and does nothing after Release. A

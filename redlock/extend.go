@@ -58,7 +58,8 @@ func (l *Lock) extendNow(ctx context.Context, d *time.Duration) error {
 		l.mu.Unlock()
 		return err
 	}
-	l.extend(ctx, now, ttl, limit, func(extension quorum.Extension, err error) {
+	values := context.WithoutCancel(ctx) // the round goes on if ctx ends
+	l.extend(values, now, ttl, limit, func(extension quorum.Extension, err error) {
 		if err == nil {
 			l.mu.Lock()
 			if l.state == held {

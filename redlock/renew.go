@@ -61,7 +61,13 @@ func (l *Lock) renew() bool {
 		l.renewing, l.renewAt = false, l.until
 		return false
 	}
-	l.extend(context.Background(), now, ttl, 0, func(extension quorum.Extension, err error) {
+	ctx := context.Background()
+	if l.renewErr != nil && isTimeout(l.renewErr) { // leave time for more tries, if this one is lost
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, clock.TimerDelay(now.Until(l.until)/2))
+		defer cancel()
+	}
+	l.extend(ctx, now, ttl, 0, func(extension quorum.Extension, err error) {
 		l.onRenewed(extension, err)
 		l.client.renewer.done()
 	})
