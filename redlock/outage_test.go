@@ -92,3 +92,25 @@ func TestRestartsAndOutages(t *testing.T) {
 		})
 	})
 }
+
+// Unanswered probes must leave room for the next one, whenever the partition ends.
+func TestNodeVotesWithinASecondOfAPartition(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
+		for lasts := 5 * time.Second; lasts < 15*time.Second; lasts += 50 * time.Millisecond {
+			name := fmt.Sprint(lasts)
+			f.nodes[0].Faults().Partition(true)
+			f.warmUp(u)
+			time.Sleep(lasts)
+			f.nodes[0].Faults().Clear()
+			time.Sleep(time.Second)
+			l := f.mustLock(u, name)
+			f.wantKeys(name, 3)
+			if err := l.Unlock(f.Context()); err != nil {
+				f.Fatal(err)
+			}
+		}
+	})
+}

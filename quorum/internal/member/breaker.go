@@ -115,7 +115,8 @@ func (b *breaker) probeWhenDue() {
 	m := b.m
 	m.mu.Lock()
 	timeout := m.Timeout()
-	wait := timeout/maxProbes - time.Since(b.probedAt)
+	// The margin lets the oldest probe time out before the next one needs its place.
+	wait := timeout/maxProbes + FirstProbeDelay - time.Since(b.probedAt)
 	early := !b.isOutdated() && b.probes > 0 && wait > 0 && timeout > maxProbeInterval && !m.closed
 	if early {
 		b.setTimer(min(wait, b.interval))
