@@ -23,7 +23,7 @@ import (
 // On a standby, IsLeader returns at once. The leader asks the nodes first. If they do not answer in
 // time, it asks again while its lease is valid, for about 10 s at most, or until ctx ends. With
 // WithTakeover, both can wait up to its limit. Just after NewElector, IsLeader first waits for the
-// result of the election, for about 2 s at most.
+// result of the election, for at most NodeTimeout + 2 s.
 //
 // The error matches one of the following:
 //

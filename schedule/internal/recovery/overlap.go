@@ -29,7 +29,7 @@ func (j *Job) closeOverdueRuns(ctx context.Context, r ledger.Snapshot, now time.
 		return retry
 	}
 	defer late.Release()
-	r, err := j.access.Engine.Jobs().ReadJob(ctx, j.name)
+	r, err := late.ReadJob(ctx)
 	if overdue, next = j.overdueRuns(r, now); err != nil || len(overdue) == 0 ||
 		!late.CloseLost(context.WithoutCancel(ctx), claimTicks(overdue)) {
 		return retry

@@ -28,7 +28,7 @@ func (j *Job) resolveOne(ctx context.Context, b backlog, ticks []pastTick, now t
 		return b
 	}
 	defer late.Release()
-	r, err := j.access.Engine.Jobs().ReadJob(ctx, j.name)
+	r, err := late.ReadJob(ctx)
 	if err != nil || !j.confirmed() { // the claim may have taken long
 		return b
 	}

@@ -51,9 +51,10 @@ type pastTick struct {
 }
 
 // scan checks the job's ticks after from, resolves as many as it can, and schedules the next scan.
-func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) {
+// The read of r began at readAt, so r may lack the run of a tick that has expired since then.
+func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, readAt, now time.Time) {
 	j.Ticks.Recorder.CopyResults(r)
-	expired, nextExpiry := j.expiredTicks(from, now)
+	expired, nextExpiry := j.expiredTicks(from, readAt)
 	lineage := j.newLineage(r)
 	scheduled := append(lineage.inheritedTicks(r, from, now), expired...)
 	ticks := j.withRecordedTicks(r, scheduled, from, now)
