@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
@@ -57,7 +58,21 @@ func (a *attempt) readOf(
 // a tick record, or a node that has pruned the tick, and their answers may settle whose tick it is.
 func (a *attempt) needsAllAnswers() bool {
 	records, pending := a.countRecords()
-	return pending > 0 && (records > 0 || a.isPrunedSomewhere())
+	return pending > 0 && (records > 0 || a.isPrunedSomewhere()) && !a.isTickSettled()
+}
+
+// isTickSettled reports whether a majority has granted the claim, has its data for the tick, and
+// shows the same record. That does not settle a rerun, which replaces the record only on the nodes
+// that have answered.
+func (a *attempt) isTickSettled() bool {
+	a.hold.mu.Lock()
+	defer a.hold.mu.Unlock()
+	read := slices.Clone(a.tick.known)
+	for i := range read {
+		read[i].Answered = read[i].Granted && read[i].Knows
+	}
+	verdict, _, _ := vote.DecideTick(read, func(string) bool { return false })
+	return verdict == vote.TickTaken && !ledger.IsRerun(a.hold.token)
 }
 
 // isPrunedSomewhere reports whether a node has answered that it has pruned the claim's tick.

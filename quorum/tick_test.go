@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -139,6 +141,50 @@ func TestClaimThatSeesARecordWaitsForAllAnswers(t *testing.T) {
 		}
 		f.release(out.Hold)
 	})
+}
+
+// The claim lock blocks the job's other ticks while its claim waits.
+func TestClaimOfATakenTickDoesNotWaitForASlowNode(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		if took := f.timeClaimOfTakenTick(vote.NewToken("test"), timeout/2); took != 0 {
+			t.Errorf("the claim took %v, want 0", took)
+		}
+	})
+}
+
+// The commit of a rerun replaces the record only on the nodes that have answered.
+func TestClaimOfARerunWaitsForASlowNode(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		token := ledger.RequestOwner(vote.NewToken("test"),
+			script.Control{ControlKey: script.ControlKey{Kind: script.ControlRerun}})
+		if took := f.timeClaimOfTakenTick(token, timeout/2); took != timeout/2 {
+			t.Errorf("the claim took %v, want %v", took, timeout/2)
+		}
+	})
+}
+
+// timeClaimOfTakenTick commits a tick on all nodes, and delays the replies of one node. It returns
+// how long another claim of the tick then takes.
+func (f *fixture) timeClaimOfTakenTick(token string, delay time.Duration) time.Duration {
+	f.t.Helper()
+	at := time.Now()
+	first := f.claim(at)
+	synctest.Wait() // let all nodes grant the claim
+	first.Voters = first.Hold.Voters()
+	if !f.commit(first, at) {
+		f.t.Fatal("the commit did not reach a majority")
+	}
+	f.release(first.Hold)
+	synctest.Wait()
+	f.nodes[0].Faults().DelayReplies(func() time.Duration { return delay })
+	began := time.Now()
+	out := f.Acquire(context.Background(), quorum.Claim{Name: job, Token: token, TTL: time.Second,
+		Deadline: began.Add(2 * timeout), Tick: at.UnixMilli(), Retention: time.Hour})
+	if out.Verdict != vote.Won || verdict(out) != vote.TickTaken {
+		f.t.Fatalf("got %v, tick %v, want won and taken", out.Verdict, verdict(out))
+	}
+	defer f.release(out.Hold)
+	return time.Since(began)
 }
 
 // A node that refused because of a tick record would keep refusing until the attempt ends.
