@@ -65,7 +65,9 @@ func (m *Mutant) Try(ctx context.Context, root string) (Result, string) {
 	if err != nil {
 		return Broken, err.Error()
 	}
-	return m.test(ctx, root, "-overlay", overlay, "-failfast")
+	args := append(goTest("-overlay", overlay, "-failfast", "."), m.testFlags()...)
+	output, passed := m.run(ctx, root, "go", args...)
+	return classify(output, passed), output
 }
 
 // testFunc matches the declaration of a test, and captures its name.
@@ -124,21 +126,32 @@ func writeOverlay(dir string, files map[string]string) (string, error) {
 
 // timeoutFlag only ends a test that hangs. The longest test, TestOperator with moreSeeds, needs
 // more than six minutes of CPU time, and shares the processors with other tests.
-const timeoutFlag = "-timeout=40m"
+const timeoutFlag = "-test.timeout=40m"
 
-// test runs the mutant's test with additional flags for go test.
-func (m *Mutant) test(ctx context.Context, root string, flags ...string) (Result, string) {
-	// Most of the time goes into compiling, which is much faster without optimization and debug
-	// information, and with fewer garbage collections. CI=true makes a test fail if it lacks a
-	// server. A skipped test would pass, and the mutant would seem to survive.
-	args := append([]string{"test", "-count=1", "-vet=off", timeoutFlag, "-v", "-run", m.Run,
-		"-gcflags=github.com/quorumlock/...=-N -l -dwarf=false"}, flags...)
-	cmd := exec.CommandContext(ctx, "go", append(args, ".")...)
-	cmd.Dir = filepath.Join(root, m.Package) // it may be in another module
+// goTest returns the arguments of go test, followed by flags. Most of the time goes into compiling,
+// which is much faster without optimization and debug information.
+func goTest(flags ...string) []string {
+	const fast = "-gcflags=github.com/quorumlock/...=-N -l -dwarf=false"
+	return append([]string{"test", "-vet=off", fast}, flags...)
+}
+
+// testFlags returns the flags that select the mutant's test, for go test or for a test binary.
+func (m *Mutant) testFlags() []string {
+	return []string{"-test.count=1", timeoutFlag, "-test.v", "-test.run", m.Run}
+}
+
+// run runs a program in the directory of the mutant's test, which may be in another module.
+func (m *Mutant) run(
+	ctx context.Context, root, program string, args ...string,
+) (output string, passed bool) {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir = filepath.Join(root, m.Package)
+	// CI=true makes a test fail if it lacks a server. A skipped test would pass, and the mutant would
+	// seem to survive. The compiler is faster with fewer garbage collections.
 	cmd.Env = append(os.Environ(), "CI=true", "GOGC=800", "RAPID_NOFAILFILE=true")
 	cmd.Env = append(cmd.Env, m.Env...)
 	out, err := cmd.CombinedOutput()
-	return classify(string(out), err == nil), string(out)
+	return string(out), err == nil
 }
 
 // classify derives the result from the output of go test -v.

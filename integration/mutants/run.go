@@ -21,7 +21,13 @@ func Run(ctx context.Context, root string, all []Mutant, progress io.Writer) err
 	if err != nil {
 		return err
 	}
-	r := runner{root: root, progress: progress, total: len(all), baselines: map[string]baseline{}}
+	binaries, err := os.MkdirTemp("", "mutants")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(binaries)
+	r := runner{root: root, binaries: binaries, progress: progress, total: len(all),
+		steps: map[string]func() error{}}
 	slots := make(chan struct{}, runtime.GOMAXPROCS(0))
 	errs := make([]error, len(all))
 	var running sync.WaitGroup
@@ -36,25 +42,23 @@ func Run(ctx context.Context, root string, all []Mutant, progress io.Writer) err
 	return errors.Join(append(errs, ctx.Err())...)
 }
 
-// A baseline runs a test on the unchanged code, once, and returns an error unless it passes.
-type baseline func() error
-
 // A runner holds the state that the workers of one Run share.
 type runner struct {
-	root  string
-	total int
+	root     string
+	binaries string // directory for the test binaries of the unchanged code
+	total    int
 
-	mu        sync.Mutex // guards the fields below
-	progress  io.Writer
-	done      int
-	baselines map[string]baseline // by package, pattern and environment
+	mu       sync.Mutex // guards the fields below
+	progress io.Writer
+	done     int
+	steps    map[string]func() error // see once
 }
 
 // try returns an error unless the mutant is caught.
 func (r *runner) try(ctx context.Context, m *Mutant) error {
 	began := time.Now()
 	result := Broken
-	err := r.baseline(ctx, m)()
+	err := r.baseline(ctx, m)
 	if err == nil {
 		var output string
 		if result, output = m.Try(ctx, r.root); result != Caught {
@@ -72,21 +76,39 @@ func (r *runner) try(ctx context.Context, m *Mutant) error {
 	return nil
 }
 
-// baseline returns the baseline of the mutant's test.
-func (r *runner) baseline(ctx context.Context, m *Mutant) baseline {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	test := fmt.Sprint(m.Package, " ", m.Run, " ", m.Env)
-	if r.baselines[test] == nil {
-		r.baselines[test] = sync.OnceValue(func() error {
-			if result, output := m.test(ctx, r.root); result != Survived {
-				return fmt.Errorf("%s does not pass without the mutant:\n%w", test,
-					r.saveOutput("baseline "+m.Name, output))
-			}
-			return nil
-		})
+// baseline returns an error unless the mutant's test passes on the unchanged code. Each package is
+// linked once, because that takes longer than most tests.
+func (r *runner) baseline(ctx context.Context, m *Mutant) error {
+	binary := filepath.Join(r.binaries, notInFileName.ReplaceAllString(m.Package, "-")+".test")
+	err := r.once(binary, func() error {
+		if output, ok := m.run(ctx, r.root, "go", goTest("-c", "-o", binary, ".")...); !ok {
+			return fmt.Errorf("%s does not compile:\n%w", m.Package, r.saveOutput(m.Name, output))
+		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
-	return r.baselines[test]
+	test := fmt.Sprint(m.Package, " ", m.Run, " ", m.Env)
+	return r.once(test, func() error {
+		output, passed := m.run(ctx, r.root, binary, m.testFlags()...)
+		if classify(output, passed) != Survived {
+			return fmt.Errorf("%s does not pass without the mutant:\n%w", test,
+				r.saveOutput("baseline "+m.Name, output))
+		}
+		return nil
+	})
+}
+
+// once runs step unless a step with the same key has run, and returns the error of the first.
+func (r *runner) once(key string, step func() error) error {
+	r.mu.Lock()
+	if r.steps[key] == nil {
+		r.steps[key] = sync.OnceValue(step)
+	}
+	first := r.steps[key]
+	r.mu.Unlock()
+	return first()
 }
 
 // notInFileName matches what a log's file name leaves out of a mutant's name.
