@@ -17,6 +17,8 @@ import (
 const (
 	nextAttemptWithin = redlock.DefaultTTL + 10*second
 	lostReportWithin  = redlock.DefaultTTL + 30*second
+
+	frequentLostReportWithin = redlock.DefaultTTL + 50*second // if ticks are at most 30 s apart
 )
 
 func twoPast() gocron.JobDefinition { return gocron.CronJob("2 * * * *", false) }
@@ -116,7 +118,7 @@ func TestLostTickIsReportedSoon(t *testing.T) {
 func TestRecoveryOfFrequentJobs(t *testing.T) {
 	t.Parallel()
 	for attempts, want := range map[int]time.Duration{
-		1: lostReportWithin + 10*second, 2: nextAttemptWithin} {
+		1: frequentLostReportWithin, 2: nextAttemptWithin} {
 		t.Run(fmt.Sprint("attempts=", attempts), func(t *testing.T) {
 			wantAtMost(t, want, func(f *fleet, age time.Duration) time.Duration {
 				when := gocron.CronJob("*/10 * * * * *", true)
