@@ -406,6 +406,28 @@ func TestP9SuspendedMachine(t *testing.T) {
 			}
 		})
 	})
+	t.Run("the clock samples of the other nodes are lost", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 5, func(f *fixture) {
+			f.admitAll()
+			a := f.process(redlock.Config{})
+			f.warmUp(&a.user)
+			a.machine.suspend()
+			a.cut(true, 0, 1, 2, 3, 4)
+			time.Sleep(time.Hour)
+			a.machine.wake(false)
+			a.cut(false, 0)
+			synctest.Wait() // node 0 shows the step, so the client asks the others for their time
+			a.cut(false, 1, 2, 3, 4)
+			time.Sleep(time.Second)
+			began := time.Now()
+			if n := f.countNotVoting(a); n != 0 {
+				f.Errorf("%d nodes do not vote, want 0:\n%s", n, a.log)
+			}
+			f.wantTook(began, 0, 0)
+			f.wantLocksFor(a, defaultTimeout)
+		})
+	})
 	t.Run("a round that began before the suspension is discarded", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(f *fixture) {

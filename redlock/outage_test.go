@@ -3,8 +3,10 @@ package redlock_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorumlock/quorumlock/redlock"
@@ -113,4 +115,59 @@ func TestNodeVotesWithinASecondOfAPartition(t *testing.T) {
 			}
 		}
 	})
+}
+
+// What was lost in a partition times out only later, when the node may be answering again.
+func TestTimeoutOfAnOldRequestDoesNotFailANodeThatAnswers(t *testing.T) {
+	t.Parallel()
+	loseRequest := func(f *fixture, p *process, name string) {
+		go func() { _, _ = p.Inspect(f.Context(), name) }()
+		synctest.Wait()
+	}
+	for name, scene := range map[string]struct {
+		partition    func(*fixture, *process)
+		wantWarnings int
+	}{
+		"a request": {partition: func(f *fixture, p *process) { loseRequest(f, p, "a") }},
+		"a health check": {partition: func(f *fixture, _ *process) {
+			f.nodes[0].BreakListeners()
+			synctest.Wait()
+		}},
+		"a request from before a probe": {wantWarnings: 1, partition: func(f *fixture, p *process) {
+			loseRequest(f, p, "a")
+			time.Sleep(defaultTimeout / 2)
+			loseRequest(f, p, "b")
+			time.Sleep(defaultTimeout/2 + time.Millisecond)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, 1, func(f *fixture) {
+				f.admitAll()
+				p := f.process(redlock.Config{})
+				f.warmUp(&p.user)
+				p.cut(true, 0)
+				scene.partition(f, p)
+				p.cut(false, 0)
+				time.Sleep(time.Second)
+				if scene.wantWarnings > 0 {
+					time.Sleep(defaultTimeout) // only the probe has been answered
+				}
+				f.wantLocksFor(p, 4*defaultTimeout) // the timeout of a health check
+				if n := strings.Count(p.log.String(), "node is failing"); n != scene.wantWarnings {
+					f.Errorf("got %d warnings, want %d:\n%s", n, scene.wantWarnings, p.log)
+				}
+			})
+		})
+	}
+}
+
+// wantLocksFor fails the test unless the process can take a free lock every 100 ms for d.
+func (f *fixture) wantLocksFor(p *process, d time.Duration) {
+	f.Helper()
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		f.warmUp(&p.user)
+		time.Sleep(100 * time.Millisecond)
+		synctest.Wait() // a timeout that is due now comes first
+	}
 }

@@ -223,8 +223,9 @@ func (s *sender) deliver(b *sentBatch, err error) bool {
 	switch {
 	case err == nil:
 		s.rtt.add(now.Sub(b.sentAt))
+		m.breaker.recordAnswer(b.sentAt)
 	case awaited && !isOverdue(b.sentAt.Add(b.timeout)):
-		dropped, opened = m.breaker.open(err)
+		dropped, opened = m.breaker.open(err, b.sentAt)
 	}
 	sendNext := !s.starting && b.direct == nil
 	s.starting = s.starting || sendNext

@@ -27,6 +27,9 @@ var ErrJoining = errors.New("joining: it is in Config.Joining, so this client do
 // frozen between requests. A timeout across a stall does not open the breaker, and after a stall an
 // open breaker lets requests pass until the node fails again.
 //
+// A failure also says nothing once the node has answered a later batch or probe. What was lost in a
+// partition, or with one dead connection, times out when the node may have long been back.
+//
 // The breaker of a joining node is always open, and sends no probes.
 //
 // The fields after m are guarded by member.mu.
@@ -40,6 +43,8 @@ type breaker struct {
 	probedAt time.Time // when the last one was sent
 	dueAt    time.Time // when the timer should fire
 	thawedAt time.Time // when a stall was noticed; zero if the node has failed since
+
+	workedAt time.Time // when the newest answered batch or probe was sent
 }
 
 // maxTimerDelay is how late a timer may fire in a process that has not stalled.
@@ -88,11 +93,19 @@ func (b *breaker) isOpen() bool {
 	return b.err() != nil
 }
 
-// open opens the breaker, unless it is open already. The caller must answer the dropped requests,
-// which were not sent. Called with m.mu held.
-func (b *breaker) open(err error) (dropped []*Request, opened bool) {
+// recordAnswer notes that the node has answered what was sent at sentAt. Called with m.mu held.
+func (b *breaker) recordAnswer(sentAt time.Time) {
+	if sentAt.After(b.workedAt) {
+		b.workedAt = sentAt
+	}
+}
+
+// open opens the breaker because what was sent at sentAt has failed, unless it is open already or
+// the node has worked since. The caller must answer the dropped requests, which were not sent.
+// Called with m.mu held.
+func (b *breaker) open(err error, sentAt time.Time) (dropped []*Request, opened bool) {
 	m := b.m
-	if b.err() != nil || redisnode.IsTestServer(m.node) {
+	if b.err() != nil || b.workedAt.After(sentAt) || redisnode.IsTestServer(m.node) {
 		return nil, false
 	}
 	opened = b.failure == nil
@@ -158,6 +171,7 @@ func (b *breaker) probe() {
 	if recovered {
 		b.failure, b.thawedAt = nil, time.Time{}
 		b.timer.Stop()
+		b.recordAnswer(sentAt)
 	} else if err != nil && b.failure != nil && (!b.isOutdated() || !sentAt.Before(b.thawedAt)) {
 		b.failure, b.thawedAt = err, time.Time{}
 	}

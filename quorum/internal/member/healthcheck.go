@@ -142,7 +142,7 @@ func (h *healthCheck) run() {
 	defer close(h.finished)
 	m.mu.Unlock()
 
-	stalled := watchForStall(guard.HandshakeTrips * m.Timeout())
+	began, stalled := time.Now(), watchForStall(guard.HandshakeTrips*m.Timeout())
 	refusal, err := h.check()
 	if stalled() {
 		err = nil // the next check follows as usual
@@ -152,7 +152,7 @@ func (h *healthCheck) run() {
 	var dropped []*Request
 	opened := false
 	if err != nil {
-		dropped, opened = m.breaker.open(err)
+		dropped, opened = m.breaker.open(err, began)
 	}
 	switch {
 	case m.closed:

@@ -177,10 +177,11 @@ func (m *member) report(ctx context.Context) (_ guard.NodeReport, answered bool)
 	return r, true
 }
 
-// sampleClock asks the node for its time, and waits for the answer.
+// sampleClock asks the node for its time, and waits for the answer. It does not queue behind an
+// earlier sample, which may have been lost.
 func (m *member) sampleClock() {
 	done := make(chan struct{})
-	m.sender.submit(&Request{command: m.commands.Time(), to: doneReceiver(done),
+	m.sender.submit(&Request{command: m.commands.Time(), to: doneReceiver(done), unordered: true,
 		node: int16(m.index), deadline: m.Timestamp(time.Now().Add(m.Timeout()))})
 	<-done
 }

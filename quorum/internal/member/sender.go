@@ -232,8 +232,8 @@ func (s *sender) wake() {
 	expired, stuck := s.expire(now)
 	var dropped []*Request
 	err, opened := m.explainTimeout(errNodeTimeout), false
-	if stuck && !stalled {
-		dropped, opened = m.breaker.open(err)
+	if stuck != nil && !stalled {
+		dropped, opened = m.breaker.open(err, stuck.sentAt)
 	}
 	start := s.needsWorker()
 	m.signalIdle()
@@ -252,13 +252,15 @@ func (s *sender) wake() {
 	}
 }
 
-// expire collects the requests whose deadline has passed. It also reports whether a batch is stuck:
-// the batch has timed out while one of its requests was unanswered. Called with m.mu held.
-func (s *sender) expire(now time.Time) (expired expiry, stuck bool) {
+// expire collects the requests whose deadline has passed. It also returns the newest stuck batch,
+// if any: one that has timed out while one of its requests was unanswered. Called with m.mu held.
+func (s *sender) expire(now time.Time) (expired expiry, stuck *sentBatch) {
 	expired.now = s.m.Timestamp(now)
 	for _, b := range s.batches {
 		deadline := b.sentAt.Add(b.timeout)
-		stuck = stuck || !deadline.After(now) && b.hasUnanswered()
+		if !deadline.After(now) && b.hasUnanswered() {
+			stuck = b
+		}
 		for _, r := range b.requests {
 			expired.addChain(r)
 			if r.answered {
