@@ -84,7 +84,7 @@ func (j *Job) commit(ctx context.Context, from Checkpoint, r Run) (called bool, 
 	to := p.keepBackfill(from, p.through(r.At), j.now())
 	called, err = transact(ctx, j.driver.config.Store, j.name, from, to,
 		func(ctx context.Context) error {
-			j.logDrop(p, from, previous)
+			j.logDrop(ctx, p, from, previous)
 			return r.Work(ctx, previous)
 		})
 	if j.noteBegin(called); err == nil {
@@ -131,13 +131,21 @@ func (j *Job) admit(p plan, c Checkpoint, r Run) (previous time.Time, err error)
 
 // logDrop logs what Since or WithStartAt gives up before a period. That precedes the commit, which
 // the replica may not survive.
-func (j *Job) logDrop(p plan, c Checkpoint, previous time.Time) {
+func (j *Job) logDrop(ctx context.Context, p plan, c Checkpoint, previous time.Time) {
 	switch ended := p.ended(c); {
 	case p.dropsTicks(c) && (previous.After(ended) || !p.isBackfilling(c)):
 		j.warnOfDrop(c.Next, ended, previous)
-	case previous.After(ended):
+	case previous.After(ended) && j.mayHaveRun(ctx, ended):
 		j.logGap("WithStartAt", ended, previous)
 	}
+}
+
+// mayHaveRun reads whether the job may have had a run up to a time. The time before a job's first
+// period is no gap: after a rename, the old name has covered it.
+func (j *Job) mayHaveRun(ctx context.Context, through time.Time) bool {
+	read, _ := j.driver.config.Access.Engine.Jobs().ReadJob(ctx, j.name)
+	runs := read.Runs().All
+	return !read.Answered() || len(runs) > 0 && !runs[0].At.After(through)
 }
 
 func (j *Job) warnOfDrop(first, from, through time.Time) {

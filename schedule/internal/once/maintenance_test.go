@@ -32,7 +32,7 @@ func TestRenameContinuesThePeriods(t *testing.T) {
 				until(41)
 				s.wantPeriods("old", "0-10 10-20")
 				s.wantPeriods("new", "20-30 30-40")
-				s.wantLog(0, "WARN")
+				s.wantLog(0, "WARN|past a period")
 			})
 		})
 	}
@@ -345,7 +345,21 @@ func TestRenameOfARowCausesNoWarning(t *testing.T) {
 		s.start(1)
 		until(31)
 		s.wantPeriods("bill", "20-30")
-		s.wantLog(0, "WARN")
+		s.wantLog(0, "WARN|past a period")
+	})
+}
+
+func TestWaitForWithStartAtIsAGapOnlyAfterARun(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.definePlain("bill", every(10))
+		s.start(1)
+		until(15)
+		s.define(s.added, "bill", every(10), nil, schedule.WithStartAt(minute(40)))
+		s.define(s.added, "new", every(10), nil, schedule.WithStartAt(minute(40)))
+		s.deploy()
+		until(41)
+		s.wantLog(1, `past a period" job=bill`)
+		s.wantLog(0, `past a period" job=new`)
 	})
 }
 
