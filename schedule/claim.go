@@ -72,7 +72,8 @@ func (j *job) claimRow(ctx context.Context, t claim.Tick) (*claim.Grant, error) 
 		if inTime.Err() == nil || left >= minPause { // otherwise the source had no time to answer
 			j.claimer.Causes.Note(t.At, ledger.CauseSource)
 		}
-		return nil, rereadError{&claim.Error{Kind: ErrTickUndecided, Job: j.name, At: t.At, Cause: err}}
+		return nil, rereadError{&claim.Error{Kind: ErrTickUndecided, Job: j.name, At: t.At,
+			Cause: claim.SourceError{Err: err}}}
 	}
 	valid, cancel := context.WithDeadline(ctx, validUntil)
 	defer cancel()

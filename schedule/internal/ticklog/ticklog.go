@@ -21,6 +21,7 @@ const skippedInterval = 10 * time.Minute
 type Log struct {
 	logger     *slog.Logger
 	failed     summary // ticks that could not be decided
+	unread     summary // ticks whose rows could not be read
 	skipped    summary // ticks that overlapped the previous run
 	missed     summary // ticks that no replica ran
 	lost       summary // ticks whose runs have no result
@@ -33,10 +34,8 @@ type Log struct {
 func New(logger *slog.Logger) *Log {
 	return &Log{
 		logger: logger,
-		failed: summary{logger: logger, interval: time.Minute,
-			singular: "schedule: tick not run on this replica",
-			plural:   "schedule: ticks not run on this replica; totals so far",
-			resumed:  "schedule: ticks resumed; this is the first tick since the outage"},
+		failed: newFailures(logger),
+		unread: newFailures(logger),
 		skipped: summary{logger: logger, interval: skippedInterval,
 			singular: "schedule: tick skipped", plural: "schedule: ticks skipped"},
 		missed: summary{logger: logger, interval: time.Minute,
@@ -56,6 +55,13 @@ func New(logger *slog.Logger) *Log {
 			singular: "schedule: run lock release not confirmed; retrying in the background",
 			plural:   "schedule: run lock releases not confirmed; retrying in the background"},
 	}
+}
+
+func newFailures(logger *slog.Logger) summary {
+	return summary{logger: logger, interval: time.Minute,
+		singular: "schedule: tick not run on this replica",
+		plural:   "schedule: ticks not run on this replica; totals so far",
+		resumed:  "schedule: ticks resumed"}
 }
 
 // NewForLocker is like New, for a Locker, which has no manual runs and no catch-up.
@@ -78,6 +84,8 @@ func (l *Log) NotRun(job string, at time.Time, err error) {
 		l.skipped.add(job, at, at, 1, err)
 	case errors.Is(err, redlock.ErrHeld):
 		l.Debug("schedule: tick not run here", job, at, err)
+	case errors.As(err, new(claim.SourceError)):
+		l.unread.add(job, at, at, 1, err)
 	default:
 		l.Failed(job, at, err)
 	}
@@ -105,6 +113,10 @@ func jobAttr(job string) slog.Attr {
 // Decided records that the nodes have decided which replica runs the tick at the given time. That
 // ends a series of failures.
 func (l *Log) Decided(at time.Time) { l.failed.decided(at) }
+
+// RowDecided is called in addition to Decided for the tick of a row. Only that ends a series of
+// failures of the source, which other jobs do not need.
+func (l *Log) RowDecided(at time.Time) { l.unread.decided(at) }
 
 // Missed logs n ticks of a job, from first to last, that no replica ran.
 func (l *Log) Missed(job string, first, last time.Time, n int, err error) {
@@ -135,6 +147,7 @@ func (l *Log) ReleaseFailed(job string, err error) {
 // Flush writes all pending summaries and stops their timers. Call it after the last tick.
 func (l *Log) Flush() {
 	l.failed.flush()
+	l.unread.flush()
 	l.skipped.flush()
 	l.FlushMissed()
 	l.unreleased.flush()
