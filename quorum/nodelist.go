@@ -12,7 +12,11 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// This file encodes and compares lists of nodes. It does no I/O. docs/protocol.md has the rules.
+// This file encodes and compares lists of nodes. It does no I/O.
+//
+// A recorded list (see lists.lua) has one line for each node: "+<name>" if the node answers,
+// "-<address>" if it does not, and "?<address>" if it is joining. vote.Coexist decides whether two
+// lists are safe side by side.
 
 // A NodeList is a list of nodes that some clients have recorded, compared with this client's list.
 // Its texts are safe to display.

@@ -18,8 +18,8 @@ import (
 // command directly lists it in PlainCommands, and none of its scripts may call that command. CONFIG
 // is left out because the benchmark itself sends it.
 //
-// quorumlock ends each pipeline that takes locks with HGET and INFO, for the restart guard
-// (docs/protocol.md). Scripts call HGET too, so each INFO is counted twice in its place.
+// quorumlock ends each pipeline that takes locks with HGET and INFO, for the restart guard. Scripts
+// call HGET too, so each INFO is counted twice in its place.
 var clientCommands = []string{"evalsha", "eval", "info", "ping", "hello", "subscribe",
 	"unsubscribe", "pubsub", "client", "script"}
 

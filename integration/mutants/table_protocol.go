@@ -1,7 +1,7 @@
 package mutants
 
 // protocolMutants are the mutants of control records and of requests to run a job. The labels Q1 to
-// Q18 refer to docs/protocol.md.
+// Q18 are defined in integration/model/request/config.go.
 var protocolMutants = []Mutant{
 	{
 		Name:    "Q1 ignores newer records",

@@ -1,5 +1,28 @@
-// Package keyspace defines the names that quorumlock reserves in Redis. They are part of the
-// protocol (docs/protocol.md) and must never change. A client puts its Config.Prefix before each.
+// Package keyspace defines the names that quorumlock uses in Redis. Replicas of different releases
+// share them, so they must never change. A client puts its Config.Prefix before each.
+//
+//	Key                 Type    Content                       Expires
+//	<name>              string  a lock: its owner token       after the TTL
+//	ql:job:<job>        string  a job's claim lock            like a lock
+//	ql:run:<job>        string  a job's run lock              like a lock
+//	ql:lead:<name>      string  a leader's lease              like a lock
+//	ql:h:ql:slot:<job>  string  a reservation of a tick       after a second
+//	ql:h:<name>         hash    a lock's fencing counter      see below
+//	ql:free:<name>      zset    a lock's wait queue           10 min after a client last joined
+//	ql:node             hash    the restart guard, job marks  never
+//	ql:noinfo           hash    ql:node, if INFO is refused   a week after the last admission
+//	ql:jobs             zset    the list of jobs              a week after the last announcement
+//	ql:lists            hash    the clients' lists of nodes   30 s after the last write
+//	ql:h:ql:control     hash    pauses and requests           30 days after the last write or poll
+//	ql:h:ql:roster      hash    replicas with a Scheduler     25 s after the last write
+//
+// The hash ql:h:<name> expires an hour after its last use, or after 4 x MaxTTL if that is longer,
+// plus up to three hours. The hash of a claim lock, ql:h:ql:job:<job>, also has the job's schedule
+// and history, and that of a lease has the time of the last tick. Those last at least a week, and a
+// job's at least two of its intervals. Package script documents the fields of all hashes.
+//
+// There are two kinds of channels. A client waits for a lock on ql:free:ql:<10 characters>, and
+// ql:free:ql:control announces a change of the control records.
 //
 // The package imports no other package of this module.
 package keyspace
@@ -39,7 +62,7 @@ const (
 const Roster = Hash + Reserved + "roster"
 
 // Reservation is the prefix of a short lock on a job, held by a replica that has a slot for its
-// tick. It starts with Hash, as Control does.
+// tick and is reading its row. It starts with Hash, as Control does.
 const Reservation = Hash + Reserved + "slot:"
 
 // Names that probes use. Nothing is ever stored under them.

@@ -12,6 +12,24 @@
 // It also decides about an operator's requests ([DecideRequest], [DecideAnswer]), and merges the
 // nodes' control records ([Controls]).
 //
+// # Owner tokens
+//
+// Tick records and run results (see commit.lua and result.lua in package script) contain the owner
+// token of their claim: "ql1:<identity>/<random>", followed by suffixes in the order below. Earlier
+// versions ignore suffixes, so a suffix stores a new fact without a new script or field. A token
+// without any is from a version that ignores pauses.
+//
+//	.w<cause>-<first>-<length>     why ticks were missed, only for display; see [CauseSpan]
+//	.u                             the run holds no lock, but stores a result
+//	.k                             the job has a checkpoint
+//	.s<seconds>                    the tick's [Offset], even if it is 0; not with .k or .m
+//	.p<seconds>                    replaces .s in a rerun: the offset of the replaced record
+//	.c                             every claim
+//	.m                             a manual run
+//	.<attempt>.<replaced token>.r  a rerun
+//
+// # Boundaries
+//
 // The package does no I/O and reads no clock. Package quorum fetches the records, and package
 // schedule acts on the answers.
 //

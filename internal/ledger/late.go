@@ -46,7 +46,7 @@ const (
 //   - If a majority has lost its data for that time, "lost" on one node closes the tick. A missing
 //     report is better than a duplicate.
 //   - A tick is not lost if its record may come from a version that writes no run results.
-//   - A tick with a retry or a rerun on any node was not missed (Q12 in docs/protocol.md).
+//   - A tick with a retry or a rerun on any node was not missed (Q12; see request.go).
 //   - A manual run is never missed, even if its commit failed. A catch-up must not start it.
 //
 // LateLost does not prove that the replica is gone. The caller must check the run lock while it
@@ -168,7 +168,7 @@ type NextAttempt struct {
 //
 //   - Only a tick that was committed with the state "try" is retried.
 //   - A tick that any node records as lost may have been reported already, and is not retried.
-//   - A manual run or a rerun on any node rules out a retry (Q13 in docs/protocol.md).
+//   - A manual run or a rerun on any node rules out a retry (Q13; see request.go).
 //   - Each attempt is committed on a majority before it starts, so a majority with intact data
 //     knows the number of the last attempt. If our own attempt did not start, its number is reused.
 //

@@ -7,8 +7,13 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// This file decides about requests for a manual run or a rerun. The rules Q1 to Q18 are listed in
-// docs/protocol.md, and the model "request" in integration/model checks them.
+// This file decides about requests for a manual run or a rerun. A replica claims a request like a
+// tick. The request names the fencing token that it replaces: the one that the history showed, or 0
+// for a manual run.
+//
+// A rerun is the only commit that replaces a record which was on a majority. If it reaches only a
+// minority, it can destroy the first run's majority, so that the tick looks free. The rules Q1 to
+// Q18 prevent that. integration/model/request/config.go states them, and that model checks them.
 
 // A RequestVerdict says whether a replica may serve a request.
 type RequestVerdict uint8

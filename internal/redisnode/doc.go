@@ -12,5 +12,8 @@
 // A whole Redis Cluster is one node. [ClusterNode] finds the primary that has the client's keys,
 // and passes everything to a RedisNode for that server.
 //
+// Besides scripts, a client sends PING, INFO, HGET, SUBSCRIBE, UNSUBSCRIBE, and CONFIG GET for
+// min-replicas-* and *append*. To a cluster it also sends CLUSTER SLOTS and CLUSTER NODES.
+//
 // The package may import go-redis, script, clock and safetext.
 package redisnode

@@ -1,6 +1,9 @@
 -- acquire: takes the lock on this node, if the node may vote and the lock is free.
 -- A holder also sends it to repair a key that is missing on this node. The same rules apply.
 --
+-- The lock is a plain string with the owner token, set with SET NX PX as redsync does. The field
+-- token of the hash is the fencing counter: the largest fencing token that this node has seen.
+--
 -- KEYS  1 lock  2 hash with the fencing counter  3 ql:node
 -- ARGV  1 owner token  2 proposed fencing token  3 TTL, ms
 --       4 how far the proposed token may be ahead of this node's clock, us

@@ -21,11 +21,15 @@
 --   m  the tick has a record with a larger token, or a run result that must stay; or the deadline
 --      has passed; or the tick's records may have been evicted
 --
--- The hash stores a tick's record in the field t<time>, and its run result in e<time>. A retry and
--- the state lost must not overwrite the record of the first attempt (see the model "late" in
--- integration/model). They are stored as run results (see result.lua) with the outcomes try and
--- lost. A lost result keeps the result of the last attempt in place of the error text. The field
--- request names the newest manual run or rerun, for announce.lua.
+-- It writes these fields of the hash. Times are in ms.
+--   t<time>  the tick record: the fencing token, the state (see tick.go) and the owner token
+--   from     argument 7
+--   request  the time of the newest manual run or rerun, for announce.lua
+--
+-- A retry and the state lost must not overwrite the record of the first attempt (see the model
+-- "late" in integration/model). They are stored as run results (see result.lua) with the outcomes
+-- try and lost. They replace no result but try. A lost result keeps the result of the last attempt
+-- in place of the error text.
 --
 -- One call can commit the ticks of many jobs: it has all keys and arguments of the first job, then
 -- keys 1-2 and arguments 1-2 of each further one.

@@ -2,7 +2,13 @@
 -- A new leader is refused while its clock is too close to the previous leader's last tick, because
 -- the previous leader may have run the same tick.
 --
--- KEYS  1 lease  2 hash with the fencing counter and the last tick (mark, by, asked and prior)
+-- An unbound Locker does the same with a run lock. The hash gets these fields, with times in ms:
+--   mark   the time of the last tick, capped at this node's clock
+--   by     the owner token of its leader
+--   asked  the latest such time by a leader's own clock; readers ignore it if it is before mark
+--   prior  the mark of the leader before by
+--
+-- KEYS  1 lease  2 hash with the fencing counter and the last tick
 -- ARGV  1 owner token  2 the leader's clock, ms
 --       3 the minimum distance from another leader's last tick, ms  4 TTL of the hash, ms
 --

@@ -10,7 +10,14 @@ import (
 // A ControlKind says what a control record asks for.
 type ControlKind string
 
-// The kinds of control records.
+// The kinds of control records. The writer sets their expiry:
+//
+//	pause, cancel, drop  30 days, for a pause from its end
+//	run, rerun           the deadline of the request
+//	forget               a week; for a deleted row a minute, unless a node is down
+//	ask                  20 s
+//	have, refresh        a minute
+//	source               never
 const (
 	ControlPause  ControlKind = "pause"  // a pause that is in force, or the last one that ended
 	ControlCancel ControlKind = "cancel" // cancels the runs up to a fencing token

@@ -1,12 +1,37 @@
 // Package script answers one question: what runs inside Redis? It holds the Lua scripts and parses
 // their replies.
 //
-// Each script has its own file, whose header comment specifies its keys, arguments and replies.
-// Some files are fragments that are prepended to other scripts. Start with acquire.lua for locks,
-// and with claim.lua and commit.lua for ticks.
+// Each script has its own file, whose header comment specifies its keys, arguments and replies, and
+// the fields that it writes. Some files are fragments that are prepended to other scripts. Start
+// with acquire.lua for locks, and with claim.lua and commit.lua for ticks.
+//
+// Package keyspace lists the keys. Several scripts write to the hash of a lock or a job:
+//
+//	token                   acquire.lua     the fencing counter
+//	t<time>, from, request  commit.lua      tick records
+//	e<time>                 result.lua      run results
+//	r<time>                 retry.lua       failed calls of a run in progress
+//	plan, zones             plan.lua        the schedule
+//	first, former           former.lua      earlier schedules
+//	writer, conflict        conflict.lua    replicas with different schedules
+//	started                 announce.lua    when the youngest replica started
+//	offsets                 offsets.lua     the offsets from WithSpread
+//	waiting                 waiting.lua     ticks that wait for a run
+//	owed, givenup           owed.lua        reports of a checkpoint
+//	low                     drop.lua        how far the history is pruned
+//	pruned                  pruned.lua      counts of pruned ticks
+//	unrecorded              unrecorded.lua  ticks that were counted without a record
+//	hold                    hold.lua        ticks that must not be pruned
+//	gone                    marks.lua       how far records were evicted
+//	mark, by, asked, prior  confirm.lua     the last tick of a leader
 //
 // Scripts are sent with EVALSHA, and with EVAL if a node answers NOSCRIPT. They have no `#!lua`
 // line, because a server at maxmemory refuses such scripts even if they only delete a key.
+//
+// Comments are part of a script's text and of its SHA. Nothing stored depends on the SHA, and each
+// release loads its own scripts. So an edit costs only one EVAL of the new text on each server.
+//
+// Every script must be idempotent, because an application's own client may repeat a command.
 //
 // A reply is one short string, and all nodes share the same arguments. With go-redis this costs
 // about two allocations per command. Array replies and per-node arguments would cost fifteen.

@@ -5,6 +5,8 @@
 --   - the job's lastResults if it has a stored schedule, so that skipped or unfinished ticks cannot
 --     hide how its runs end.
 --
+-- The field low is the time, ms, up to which all other ticks were pruned.
+--
 -- Hash fields are unordered, so pruning must sort them. It runs only when there are many fields.
 -- This fragment is prepended to commit.lua and result.lua, after pruned.lua.
 local call = redis.call

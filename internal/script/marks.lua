@@ -6,6 +6,7 @@
 --
 -- Each commit also writes the field gone to the hash: the time up to which its records are gone. If
 -- a hash lacks that field, its records are gone up to the mark, whichever script created it again.
+-- The value is 0 if none are gone. The node commits an earlier tick only as lost, or for a request.
 --
 -- Marks share 4,096 fields, so that new marks find and remove expired ones. The field is 'm' and 3
 -- digits of the SHA-1 of the hash's key. A mark is ' <12 further digits>:<time, ms>:<expiry, ms>'.

@@ -1,4 +1,6 @@
--- owed: stores what a replica reports of a job's checkpoint; see owed.go.
+-- owed: stores what a replica reports of a job's checkpoint, as JSON (see owed.go). The field owed
+-- has an OwedReport, and the newest on any node counts. The field givenup has a GivenUp for each
+-- call of Skip.
 --
 -- KEYS  1 hash with the fencing counter and the ticks
 -- ARGV  1 the field: 'owed' is replaced; 'givenup' gets a new first line, and keeps 8 KiB of lines

@@ -8,7 +8,8 @@
 --
 -- The field plan holds the time, ms, since which this node has had the schedule, followed by the
 -- schedule. The field zones holds the time in plan, followed by the zones. Earlier versions replace
--- plan alone, and the different times then show that the zones are stale.
+-- plan alone, and the different times then show that the zones are stale. For the format of the
+-- zones, see Spec.Zones in schedule/internal/spec, and exactlyOncePrefix in owed.go.
 local call = redis.call
 local clock
 

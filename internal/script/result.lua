@@ -1,5 +1,5 @@
--- result: stores the result of a run. It needs no lock, because a replica writes only the result of
--- its own run.
+-- result: stores the result of a run in the field e<time>. It needs no lock, because a replica
+-- writes only the result of its own run. While a node is joining, scans also copy results.
 --
 -- KEYS  1 hash with the fencing counter and the ticks  2 the list of jobs
 -- ARGV  1 the tick's scheduled time, ms

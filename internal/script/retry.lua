@@ -2,7 +2,9 @@
 -- belongs to a later claim. result.lua deletes the field.
 --
 -- KEYS  1 hash with the fencing counter and the ticks
--- ARGV  1 the tick's scheduled time, ms  2 the failed call; see Retry in retry.go
+-- ARGV  1 the tick's scheduled time, ms
+--       2 the failed call: the claim's fencing token, the number of failed calls, the time of the
+--         next call in ms, a newline, and the error text
 --
 -- Reply: "+"
 --

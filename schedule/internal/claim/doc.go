@@ -32,6 +32,7 @@
 //     replicas. It is committed like a tick, but acquires the run lock before the commit. The model
 //     "request" in integration/model checks its rules.
 //   - [Claimer.ClaimManual] is the same for a manual run that only this replica knows of.
+//   - [Claimer.ClaimOwed] is for a job with a checkpoint. Package once calls it.
 //
 // # Pauses
 //
@@ -40,7 +41,7 @@
 // to a majority, so every later claim hears of the pause from at least one node. For late claims,
 // package recovery checks the pause. Manual runs and reruns ignore it.
 //
-// docs/protocol.md describes the messages, and docs/design.md explains why they are safe.
+// Package script describes the messages, and docs/design.md explains why they are safe.
 //
 // Of the scheduler's packages, this one may import backend, control, roster, slots and spec.
 package claim

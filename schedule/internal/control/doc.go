@@ -28,7 +28,7 @@
 // get a job's pause and cancel records with their own reads of the nodes, and use the copy only if
 // it is newer. That is the case when the nodes have lost their data and are not yet repaired.
 //
-// The operator's side is package operate. docs/protocol.md describes the stored records.
+// The operator's side is package operate. control.lua describes the stored records.
 //
 // Of the scheduler's packages, this one may import only backend.
 package control

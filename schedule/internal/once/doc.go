@@ -10,6 +10,20 @@
 // Each replica has a loop for each job, in place of gocron and package recovery. The loop gathers
 // facts, and the pure function decide names the next action.
 //
+// A tick takes these steps:
+//
+//  1. Read the job's history, and load the checkpoint unless the copy can be relied on.
+//  2. Take the claim lock. Give up if the job is paused, or if a run has started since step 1. Skip
+//     holds that lock while it moves the checkpoint, so a late tick that had to wait starts over.
+//  3. Take the run lock, and commit the attempt on the nodes, which replaces an earlier result.
+//  4. Compare and replace the checkpoint, and call the job, in one transaction.
+//  5. Store the result. Other replicas compute the backoff from it.
+//
+// A replica can die between steps 4 and 5. If the checkpoint shows a commit that the history lacks,
+// a watcher or the next runner stores the success (loop.settle). These ticks are never committed as
+// missed, lost, skipped or paused. The stored Grace includes the offset of WithSpread, and the
+// stored description does not.
+//
 // A job is "in step" on a replica from when it owed nothing until something unusual happens. The
 // replica then relies on its copy of the checkpoint, and moves the copy when the nodes show that
 // another replica has committed the tick. So a healthy tick costs only its transaction. So does a
