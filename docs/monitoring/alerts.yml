@@ -73,6 +73,7 @@ groups:
           description: >-
             The status page names the cause. Fix it, then list the ticks with
             `quorumlock rerun-all -since 2h`, also with `-status failed`, and add `-yes`.
+            See docs/on-call.md#many-jobs-missed-ticks.
 
       # A job failed and will not run again soon. "unless" also covers jobs without a next tick.
       - alert: JobNeedsAHand
@@ -87,6 +88,7 @@ groups:
           description: >-
             Find the tick with `quorumlock history {{ $labels.quorumlock_job_name }}`. Fix the cause,
             then `quorumlock rerun {{ $labels.quorumlock_job_name }} TIME`.
+            See docs/on-call.md#a-job-fails.
 
       # Two failures are enough if a run takes so long that the third is hours away.
       - alert: JobKeepsFailing
@@ -106,10 +108,12 @@ groups:
           description: >-
             Read the errors with `quorumlock history {{ $labels.quorumlock_job_name }}`. To stop the
             job until it is fixed, `quorumlock pause {{ $labels.quorumlock_job_name }} REASON`.
+            See docs/on-call.md#a-job-fails.
 
       # A tick of WithExactlyOnce blocks the later ones, so JobKeepsFailing counts only one failure.
       # A replica that cannot reach the database is ignored if another knows better. The last part
-      # allows one long run that has had no error.
+      # allows one long run that has had no error. With more than 100 rows, healthy ones have no
+      # series, so one replica that cannot reach the database raises the alert.
       - alert: JobOwesTicks
         expr: |
           time() - max by (job, quorumlock_job_name) (quorumlock_job_owed_time_seconds) > 600
@@ -127,6 +131,7 @@ groups:
           description: >-
             The status page shows the last error. Fix the cause, and the ticks run by themselves.
             Give up a tick only if its work is not needed.
+            See docs/on-call.md#a-job-owes-ticks.
 
       # While a run hangs, later ticks are skipped, or with OverlapAllow they hang too. Neither
       # counts as a failure. The part after "or" covers a run that is not in the history, such as a
@@ -162,6 +167,7 @@ groups:
           description: &cancel >-
             The status page names the replica. End the run with
             `quorumlock cancel {{ $labels.quorumlock_job_name }}`, or else restart that replica.
+            See docs/on-call.md#a-run-hangs.
 
       # Unlike JobIsStuck, this alert does not wait for the job's next tick. A run may take an hour,
       # or its limit: its timeout, or else twice as long as successful runs. If neither is known, it
@@ -218,6 +224,9 @@ groups:
           description: >-
             The status page and the log name both schedules and their replicas. Finish the deploy,
             or stop the outdated replica.
+            Until then the job runs at the times of both schedules, so pause it if that does harm.
+            Other causes are different time zones, a start time computed from time.Now, and two
+            services with the same job name and Prefix.
 
       # While one replica can read the source, that replica runs the ticks.
       - alert: SourceFails
@@ -226,7 +235,10 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "No replica can read the source of jobs, so those jobs do not run"
-          description: "The status page and the log show the error. Do not restart the replicas."
+          description: >-
+            The status page and the log show the error. Fix the database or the query. Do not
+            restart the replicas: they recover by themselves, and jobs from Add keep running.
+            Afterwards, list the missed ticks with `quorumlock rerun-all -since 2h`.
 
       - alert: SourceContradictsItself
         expr: max by (job) (quorumlock_source_contradicted_rows) > 0
@@ -234,9 +246,12 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "Lookups by name contradict the loads of the source, so its jobs may not run"
-          description: "The status page names a row. Make the query with names return the same rows."
+          description: >-
+            The status page names a row. Call the source with that name and without names, and fix
+            the query that lacks or changes the row.
 
       # A replica that starts with an empty source has never seen the rows, but Prometheus has.
+      # The alert ends after a day. If some rows are left, a restart of the replicas ends it too.
       - alert: RowsVanished
         expr: |
           max by (job) (quorumlock_source_vanished_rows) > 0
@@ -246,7 +261,9 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "Most rows of the source have vanished, and their jobs have stopped"
-          description: "Unless they were deleted, check the query, its schema and its permissions."
+          description: >-
+            Check the query, its schema and its permissions. If the rows were deleted on purpose,
+            silence this alert for a day.
 
       - alert: SinceInTheFuture
         expr: max by (job) (quorumlock_source_future_rows) > 0
@@ -254,7 +271,9 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "Rows of the source have no ticks, because their Since is in the future"
-          description: "The status page names rows. Check that the column has a time zone."
+          description: >-
+            The status page names rows. Give the column a time zone (timestamptz), and correct the
+            rows. For a later start, use WithStartAt.
 
       # A replica whose source fails keeps its last count, so it is ignored.
       - alert: InvalidRows
@@ -263,7 +282,9 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "Invalid rows in the source of jobs: {{ $value }}. They do not run"
-          description: "The status page lists the rows with their reasons. Fix or delete them."
+          description: >-
+            The status page lists the rows with their reasons. Fix or delete them, and run
+            `quorumlock refresh`.
 
       # The label quorumlock_client changes if several clients have the other list. It is left out
       # of the alert's labels, because each change would start a new alert.
@@ -277,6 +298,7 @@ groups:
             Check{{ range printf "max by (quorumlock_client) (quorumlock_unsafe_node_list{job=%q}) == 1" $labels.job
             | query | sortByLabel "quorumlock_client" }} {{ .Labels.quorumlock_client }},{{ end }} and
             compare the lists with `quorumlock lists`. Stop or roll back the clients with the wrong list.
+            See docs/on-call.md#a-list-of-nodes-is-unsafe.
 
       # "or on (job)" avoids a second alert if status.Metrics and OpenTelemetry both report a client.
       - alert: NoQuorum
@@ -287,6 +309,9 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "Voting nodes: {{ $value }}. Locks cannot be acquired, and ticks are being missed"
+          description: >-
+            `quorumlock nodes` says why each node does not vote. Restore a majority, and do not
+            restart a healthy node. See docs/on-call.md#there-is-no-quorum.
 
       # The second line leaves out a healthy setup of one or two nodes, which never has a spare
       # node. It also leaves out a joining node, which has no sample.
@@ -303,9 +328,13 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "If one more node fails, locks and ticks will lose their quorum"
+          description: >-
+            `quorumlock nodes` shows which node does not vote, and why. Restore that node, and
+            restart no other until it votes.
 
       # The first part names a service whose status.Metrics stopped reporting within the last day.
       # The second part has no time limit, but matches only if no service reports at all.
+      # Delete this rule if you use only locks.
       - alert: NobodySchedules
         expr: |
           (
@@ -317,6 +346,8 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "No replica reports metrics, so jobs may not be running"
+          description: >-
+            Check that the replicas are up, and that Prometheus scrapes them.
 
       # Needs package otelquorumlock. A lost run lock shows as a failure of its job.
       - alert: LocksLost
@@ -324,3 +355,6 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "Locks were lost while the application held them"
+          description: >-
+            Find `lock lost` in the log, which names the lock and the cause. Check the work that the
+            lock protected, because another client may have done it at the same time.

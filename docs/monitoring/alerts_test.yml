@@ -19,7 +19,7 @@ tests:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: invoices }
             exp_annotations:
               summary: "invoices did not succeed and has no tick within the next hour"
-              description: "Find the tick with `quorumlock history invoices`. Fix the cause, then `quorumlock rerun invoices TIME`."
+              description: "Find the tick with `quorumlock history invoices`. Fix the cause, then `quorumlock rerun invoices TIME`. See docs/on-call.md#a-job-fails."
       - { eval_time: 5m, alertname: JobKeepsFailing, exp_alerts: [] }
       - { eval_time: 11m, alertname: JobNeedsAHand, exp_alerts: [] }
 
@@ -45,7 +45,7 @@ tests:
           - exp_labels: { severity: page, job: shop }
             exp_annotations:
               summary: "At least 10 jobs did not succeed"
-              description: "The status page names the cause. Fix it, then list the ticks with `quorumlock rerun-all -since 2h`, also with `-status failed`, and add `-yes`."
+              description: "The status page names the cause. Fix it, then list the ticks with `quorumlock rerun-all -since 2h`, also with `-status failed`, and add `-yes`. See docs/on-call.md#many-jobs-missed-ticks."
       - { eval_time: 7m, alertname: ManyJobsFail, exp_alerts: [] }
 
   - name: an owed tick raises an alert until it commits; a pause, a long run and a stale replica do not
@@ -70,7 +70,7 @@ tests:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: bill }
             exp_annotations:
               summary: "bill has owed a tick for 13m 0s"
-              description: "The status page shows the last error. Fix the cause, and the ticks run by themselves. Give up a tick only if its work is not needed."
+              description: "The status page shows the last error. Fix the cause, and the ticks run by themselves. Give up a tick only if its work is not needed. See docs/on-call.md#a-job-owes-ticks."
       - { eval_time: 17m, alertname: JobOwesTicks, exp_alerts: [] }
 
   - name: a manual run resolves the alert, even after its replica is gone, until the next failure
@@ -87,7 +87,7 @@ tests:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: invoices }
             exp_annotations:
               summary: "invoices did not succeed and has no tick within the next hour"
-              description: "Find the tick with `quorumlock history invoices`. Fix the cause, then `quorumlock rerun invoices TIME`."
+              description: "Find the tick with `quorumlock history invoices`. Fix the cause, then `quorumlock rerun invoices TIME`. See docs/on-call.md#a-job-fails."
       - { eval_time: 6m, alertname: JobNeedsAHand, exp_alerts: [] }
       - { eval_time: 95m, alertname: JobNeedsAHand, exp_alerts: [] }
       - { eval_time: 103m, alertname: JobNeedsAHand, exp_alerts: *invoices }
@@ -103,7 +103,7 @@ tests:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: migrate }
             exp_annotations:
               summary: "migrate did not succeed and has no tick within the next hour"
-              description: "Find the tick with `quorumlock history migrate`. Fix the cause, then `quorumlock rerun migrate TIME`."
+              description: "Find the tick with `quorumlock history migrate`. Fix the cause, then `quorumlock rerun migrate TIME`. See docs/on-call.md#a-job-fails."
 
   - name: a job fails repeatedly
     interval: 1m
@@ -117,7 +117,7 @@ tests:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: sync }
             exp_annotations:
               summary: "sync has not succeeded for 3 ticks in a row"
-              description: "Read the errors with `quorumlock history sync`. To stop the job until it is fixed, `quorumlock pause sync REASON`."
+              description: "Read the errors with `quorumlock history sync`. To stop the job until it is fixed, `quorumlock pause sync REASON`. See docs/on-call.md#a-job-fails."
 
   - name: one run hangs, one job is only slow, and one long run has ended
     interval: 1m
@@ -137,7 +137,7 @@ tests:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: hangs }
             exp_annotations:
               summary: "hangs has a run that does not finish"
-              description: "The status page names the replica. End the run with `quorumlock cancel hangs`, or else restart that replica."
+              description: "The status page names the replica. End the run with `quorumlock cancel hangs`, or else restart that replica. See docs/on-call.md#a-run-hangs."
 
   - name: a run hangs on a replica that is not scraped; a disconnected replica is ignored
     interval: 1m
@@ -153,7 +153,7 @@ tests:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: hangs }
             exp_annotations:
               summary: "hangs has a run that does not finish"
-              description: "The status page names the replica. End the run with `quorumlock cancel hangs`, or else restart that replica."
+              description: "The status page names the replica. End the run with `quorumlock cancel hangs`, or else restart that replica. See docs/on-call.md#a-run-hangs."
 
   - name: a run may take an hour, twice as long as the last run, or two hours if it is the first
     interval: 1m
@@ -174,7 +174,7 @@ tests:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: quick }
             exp_annotations:
               summary: "quick has been running for 1h 5m 0s"
-              description: "The status page names the replica. End the run with `quorumlock cancel quick`, or else restart that replica."
+              description: "The status page names the replica. End the run with `quorumlock cancel quick`, or else restart that replica. See docs/on-call.md#a-run-hangs."
       - { eval_time: 115m, alertname: JobRunsTooLong, exp_alerts: [] }
       - eval_time: 125m
         alertname: JobRunsTooLong
@@ -182,7 +182,7 @@ tests:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: first }
             exp_annotations:
               summary: "first has been running for 2h 5m 0s"
-              description: "The status page names the replica. End the run with `quorumlock cancel first`, or else restart that replica."
+              description: "The status page names the replica. End the run with `quorumlock cancel first`, or else restart that replica. See docs/on-call.md#a-run-hangs."
       - { eval_time: 175m, alertname: JobRunsTooLong, exp_alerts: [] }
       - eval_time: 185m
         alertname: JobRunsTooLong
@@ -190,7 +190,7 @@ tests:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: slow }
             exp_annotations:
               summary: "slow has been running for 3h 5m 0s"
-              description: "The status page names the replica. End the run with `quorumlock cancel slow`, or else restart that replica."
+              description: "The status page names the replica. End the run with `quorumlock cancel slow`, or else restart that replica. See docs/on-call.md#a-run-hangs."
 
   - name: after a quick failure, a run may take its limit, or two hours if it has none
     interval: 1m
@@ -214,14 +214,14 @@ tests:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: export }
             exp_annotations:
               summary: "export has been running for 3h 5m 0s"
-              description: "The status page names the replica. End the run with `quorumlock cancel export`, or else restart that replica."
+              description: "The status page names the replica. End the run with `quorumlock cancel export`, or else restart that replica. See docs/on-call.md#a-run-hangs."
       - eval_time: 185m
         alertname: JobIsStuck
         exp_alerts:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: export }
             exp_annotations:
               summary: "export has a run that does not finish"
-              description: "The status page names the replica. End the run with `quorumlock cancel export`, or else restart that replica."
+              description: "The status page names the replica. End the run with `quorumlock cancel export`, or else restart that replica. See docs/on-call.md#a-run-hangs."
 
   - name: a pause silences a job's alerts until Resume, even if a disconnected replica misses Resume
     interval: 1m
@@ -245,14 +245,14 @@ tests:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: sync }
             exp_annotations:
               summary: "sync has not succeeded for 3 ticks in a row"
-              description: "Read the errors with `quorumlock history sync`. To stop the job until it is fixed, `quorumlock pause sync REASON`."
+              description: "Read the errors with `quorumlock history sync`. To stop the job until it is fixed, `quorumlock pause sync REASON`. See docs/on-call.md#a-job-fails."
       - eval_time: 72m
         alertname: JobRunsTooLong
         exp_alerts:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: sync }
             exp_annotations:
               summary: "sync has been running for 1h 12m 0s"
-              description: "The status page names the replica. End the run with `quorumlock cancel sync`, or else restart that replica."
+              description: "The status page names the replica. End the run with `quorumlock cancel sync`, or else restart that replica. See docs/on-call.md#a-run-hangs."
 
   - name: a pause of a day raises a ticket, despite a gap in the scrapes; two shorter pauses do not
     interval: 5m
@@ -311,12 +311,16 @@ tests:
         alertname: NoNodeToSpare
         exp_alerts:
           - exp_labels: { severity: ticket, job: shop }
-            exp_annotations: { summary: "If one more node fails, locks and ticks will lose their quorum" }
+            exp_annotations:
+              summary: "If one more node fails, locks and ticks will lose their quorum"
+              description: "`quorumlock nodes` shows which node does not vote, and why. Restore that node, and restart no other until it votes."
       - eval_time: 25m
         alertname: NoQuorum
         exp_alerts:
           - exp_labels: { severity: page, job: shop }
-            exp_annotations: { summary: "Voting nodes: 1. Locks cannot be acquired, and ticks are being missed" }
+            exp_annotations:
+              summary: "Voting nodes: 1. Locks cannot be acquired, and ticks are being missed"
+              description: "`quorumlock nodes` says why each node does not vote. Restore a majority, and do not restart a healthy node. See docs/on-call.md#there-is-no-quorum."
       - { eval_time: 25m, alertname: NoNodeToSpare, exp_alerts: [] }
 
   - name: one of two clients loses its quorum, and raises one alert although it is reported twice
@@ -334,7 +338,9 @@ tests:
         alertname: NoQuorum
         exp_alerts:
           - exp_labels: { severity: page, job: shop, quorumlock_quorum: orders }
-            exp_annotations: { summary: "Voting nodes: 0. Locks cannot be acquired, and ticks are being missed" }
+            exp_annotations:
+              summary: "Voting nodes: 0. Locks cannot be acquired, and ticks are being missed"
+              description: "`quorumlock nodes` says why each node does not vote. Restore a majority, and do not restart a healthy node. See docs/on-call.md#there-is-no-quorum."
 
   - name: three voting nodes of four raise NoNodeToSpare; a single-node setup does not
     interval: 1m
@@ -351,7 +357,9 @@ tests:
         alertname: NoNodeToSpare
         exp_alerts:
           - exp_labels: { severity: ticket, job: shop }
-            exp_annotations: { summary: "If one more node fails, locks and ticks will lose their quorum" }
+            exp_annotations:
+              summary: "If one more node fails, locks and ticks will lose their quorum"
+              description: "`quorumlock nodes` shows which node does not vote, and why. Restore that node, and restart no other until it votes."
 
   - name: the replicas of one service stop in turn
     interval: 1m
@@ -365,7 +373,9 @@ tests:
         alertname: NobodySchedules
         exp_alerts:
           - exp_labels: { severity: page, job: shop }
-            exp_annotations: { summary: "No replica reports metrics, so jobs may not be running" }
+            exp_annotations:
+              summary: "No replica reports metrics, so jobs may not be running"
+              description: "Check that the replicas are up, and that Prometheus scrapes them."
 
   - name: no scheduler is scraped at all
     interval: 1m
@@ -376,7 +386,9 @@ tests:
         alertname: NobodySchedules
         exp_alerts:
           - exp_labels: { severity: page }
-            exp_annotations: { summary: "No replica reports metrics, so jobs may not be running" }
+            exp_annotations:
+              summary: "No replica reports metrics, so jobs may not be running"
+              description: "Check that the replicas are up, and that Prometheus scrapes them."
 
   - name: a run lock is lost, and later an application lock
     interval: 1m
@@ -389,7 +401,9 @@ tests:
         alertname: LocksLost
         exp_alerts:
           - exp_labels: { severity: ticket, job: shop }
-            exp_annotations: { summary: "Locks were lost while the application held them" }
+            exp_annotations:
+              summary: "Locks were lost while the application held them"
+              description: "Find `lock lost` in the log, which names the lock and the cause. Check the work that the lock protected, because another client may have done it at the same time."
       - { eval_time: 25m, alertname: LocksLost, exp_alerts: [] }
 
   - name: schedules differ for a while; a slow deploy and a disconnected replica raise no alert
@@ -408,7 +422,7 @@ tests:
           - exp_labels: { severity: ticket, job: shop, quorumlock_job_name: invoices }
             exp_annotations:
               summary: "Replicas have different schedules for invoices"
-              description: "The status page and the log name both schedules and their replicas. Finish the deploy, or stop the outdated replica."
+              description: "The status page and the log name both schedules and their replicas. Finish the deploy, or stop the outdated replica. Until then the job runs at the times of both schedules, so pause it if that does harm. Other causes are different time zones, a start time computed from time.Now, and two services with the same job name and Prefix."
       - { eval_time: 17m, alertname: JobSchedulesDiffer, exp_alerts: [] }
 
   - name: an unsafe list raises one alert that names the clients, even if their names change
@@ -427,7 +441,7 @@ tests:
           - exp_labels: { severity: page, job: shop }
             exp_annotations:
               summary: "Clients have different lists of nodes: a lock can have two holders, and a tick can run twice"
-              description: "Check new-1, old-2, and compare the lists with `quorumlock lists`. Stop or roll back the clients with the wrong list."
+              description: "Check new-1, old-2, and compare the lists with `quorumlock lists`. Stop or roll back the clients with the wrong list. See docs/on-call.md#a-list-of-nodes-is-unsafe."
       - { eval_time: 4m, alertname: UnsafeNodeList, exp_alerts: [] }
 
   - name: a joining node raises no alert, beside a replica with one node or after that one has gone
@@ -456,7 +470,7 @@ tests:
           - exp_labels: { severity: page, job: shop }
             exp_annotations:
               summary: "No replica can read the source of jobs, so those jobs do not run"
-              description: "The status page and the log show the error. Do not restart the replicas."
+              description: "The status page and the log show the error. Fix the database or the query. Do not restart the replicas: they recover by themselves, and jobs from Add keep running. Afterwards, list the missed ticks with `quorumlock rerun-all -since 2h`."
       - { eval_time: 13m, alertname: SourceFails, exp_alerts: [] }
 
   - name: answers of the source that are probably wrong raise alerts while they last
@@ -478,7 +492,7 @@ tests:
           - exp_labels: { severity: page, job: shop }
             exp_annotations:
               summary: "Lookups by name contradict the loads of the source, so its jobs may not run"
-              description: "The status page names a row. Make the query with names return the same rows."
+              description: "The status page names a row. Call the source with that name and without names, and fix the query that lacks or changes the row."
       - { eval_time: 22m, alertname: SourceContradictsItself, exp_alerts: [] }
       - eval_time: 3m
         alertname: RowsVanished
@@ -486,7 +500,7 @@ tests:
           - exp_labels: { severity: page, job: shop }
             exp_annotations:
               summary: "Most rows of the source have vanished, and their jobs have stopped"
-              description: "Unless they were deleted, check the query, its schema and its permissions."
+              description: "Check the query, its schema and its permissions. If the rows were deleted on purpose, silence this alert for a day."
       - { eval_time: 22m, alertname: RowsVanished, exp_alerts: [] }
       - eval_time: 16m
         alertname: SinceInTheFuture
@@ -494,7 +508,7 @@ tests:
           - exp_labels: { severity: ticket, job: shop }
             exp_annotations:
               summary: "Rows of the source have no ticks, because their Since is in the future"
-              description: "The status page names rows. Check that the column has a time zone."
+              description: "The status page names rows. Give the column a time zone (timestamptz), and correct the rows. For a later start, use WithStartAt."
       - { eval_time: 22m, alertname: SinceInTheFuture, exp_alerts: [] }
 
   - name: invalid rows raise one alert until they are fixed, even if a replica keeps an old count
@@ -512,5 +526,5 @@ tests:
           - exp_labels: { severity: ticket, job: shop }
             exp_annotations:
               summary: "Invalid rows in the source of jobs: 3. They do not run"
-              description: "The status page lists the rows with their reasons. Fix or delete them."
+              description: "The status page lists the rows with their reasons. Fix or delete them, and run `quorumlock refresh`."
       - { eval_time: 20m, alertname: InvalidRows, exp_alerts: [] }

@@ -16,7 +16,10 @@
 //	WatchJobs  with a scheduler              quorumlock.job.owed.*
 //
 // The metrics describe only this process. Alert on the state of a job across all replicas, which
-// Metrics in package schedule/status reports. docs/monitoring.md lists both sets of metrics.
+// Metrics in package schedule/status reports. Each instrument's description says what it measures.
 //
-// Job names are attributes. Lock names are not, because there may be a lock for each customer.
+// Ticks have the attribute quorumlock.job.name, and quorumlock.tick.request for a manual run or a
+// rerun. Lock names are no attributes, because there may be a lock for each customer. error.type
+// names the library's error, such as no_quorum, and is _OTHER for a job's own. server.address
+// includes the port, unlike in the conventions, because the alert rules count nodes by it.
 package otelquorumlock

@@ -16,7 +16,8 @@ type lockMetrics struct {
 
 func newLockMetrics(in *instruments) lockMetrics {
 	return lockMetrics{
-		round: in.seconds("quorumlock.round.duration", "Time until a request to the nodes was decided.",
+		round: in.seconds("quorumlock.round.duration",
+			"Time until the nodes decided a lock, extend or unlock (quorumlock.round.op).",
 			.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 5),
 		wait: in.seconds("quorumlock.lock.wait.duration", "Time spent waiting to acquire a lock.",
 			.001, .005, .01, .05, .1, .5, 1, 5, 10, 60),

@@ -36,6 +36,7 @@ func newNodeMetrics(in *instruments) nodeMetrics {
 // you close the client. For a nil client, the error matches redlock.ErrInvalid.
 //
 // Each series has the attribute quorumlock.quorum, which names the client by its Prefix and nodes.
+// The alerts about nodes fire for each such client.
 func (t *Telemetry) Watch(client *redlock.Client) (metric.Registration, error) {
 	if client == nil {
 		return nil, fmt.Errorf("otelquorumlock: %w: Watch: nil client; pass one from redlock.New",

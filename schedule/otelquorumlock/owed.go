@@ -25,7 +25,8 @@ func newOwedMetrics(in *instruments) owedMetrics {
 		since: in.gauge("quorumlock.job.owed.time", "s",
 			"Unix time at which the oldest owed tick became due."),
 		lastError: in.gauge("quorumlock.job.owed.error", "{error}",
-			"1 for the kind of the last error of the oldest owed tick."),
+			"1 if the oldest owed tick had an error. error.type is run, database, source or"+
+				" nodes. The span has the text of a job's error."),
 	}
 }
 

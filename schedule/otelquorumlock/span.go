@@ -25,6 +25,9 @@ var errNoReturn = errors.New("the run panicked or called runtime.Goexit")
 // "claim JOB" shows how long the replica took to win the tick. With schedule.WithRetry,
 // each retry is another trace, with the same tick and token and without a claim.
 //
+// The root span has the attributes job.name, lock.token, tick.at, tick.attempt, tick.retry,
+// tick.missed, tick.manual and tick.rerun, each with the prefix "quorumlock.".
+//
 // The span has the status Error if the run returns an error, panics, or loses its lock. Errors and
 // panics reach the scheduler unchanged. Run returns nil for a nil function, which Add rejects.
 func (t *Telemetry) Run(

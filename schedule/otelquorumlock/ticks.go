@@ -18,18 +18,22 @@ type tickMetrics struct {
 
 func newTickMetrics(in *instruments) tickMetrics {
 	return tickMetrics{
-		duration: in.seconds("quorumlock.tick.duration", "Duration of a run.",
+		duration: in.seconds("quorumlock.tick.duration",
+			"Duration of a run, including its retries.",
 			.01, .1, 1, 5, 30, 60, 300, 900, 3600, 14400),
 		delay: in.seconds("quorumlock.tick.delay",
-			"Time from a tick's scheduled time to the start of its run.",
+			"Time from a tick's scheduled time to the start of its run, including any time"+
+				" queued. It omits catch-up runs, further attempts, manual runs and reruns.",
 			.005, .01, .025, .05, .1, .25, .5, 1, 5, 30),
 		active: in.upDownCounter("quorumlock.tick.active", "{tick}", "Runs in progress."),
 		skipped: in.counter("quorumlock.tick.skipped", "{tick}",
-			"Ticks that this replica did not run and that no other replica is known to have taken."),
+			"Ticks that this replica skipped or could not claim. It omits paused ticks, and those"+
+				" that another replica is known to have taken."),
 		missed: in.counter("quorumlock.tick.missed", "{tick}",
-			"Ticks that were missed or lost. Each is counted by one replica."),
+			"Ticks that were missed or lost. One replica counts each, so aggregate with sum."),
 		paused: in.counter("quorumlock.tick.paused", "{tick}",
-			"Ticks that did not run because the job was paused. Every replica counts them."),
+			"Ticks that did not run because the job was paused. Every replica counts them, so"+
+				" aggregate with max."),
 		retries: in.counter("quorumlock.tick.retries", "{retry}",
 			"Calls of a job's function after the first of a run. They are counted when the run ends."),
 	}

@@ -13,9 +13,12 @@ import (
 )
 
 // Metrics returns a handler that reports this replica's jobs and the nodes as gauges, in the
-// Prometheus text format. docs/monitoring.md lists the metrics. A job's values cover its ticks on
-// all replicas, so aggregate replicas with max, not sum. Of the jobs from a source, at most 100
-// have gauges of their own.
+// Prometheus text format. The HELP lines of a response explain each metric. A job's values cover
+// its ticks on all replicas, so aggregate replicas with max, not sum.
+//
+// If a source has more than 100 rows, at most 100 have gauges of their own: rows that fail, owe
+// ticks, are paused, have different schedules, or have been running for ten minutes. A job name
+// with invalid UTF-8 or control characters is quoted as in Go, so that no two jobs share a series.
 //
 // A scrape waits at most five seconds for the nodes. While no majority answers, a scrape succeeds
 // within one second and the job metrics keep their last values. Unknown values are omitted.
@@ -39,7 +42,9 @@ type gauge[T any] struct {
 }
 
 var jobGauges = []gauge[*job]{
-	{"quorumlock_job_failures", "Consecutive ticks that failed, were missed or were lost.",
+	{"quorumlock_job_failures",
+		"Consecutive ticks that failed, were missed or lost, or were skipped because of a" +
+			" manual run or a rerun. A success or Skip resets it.",
 		func(j *job) (float64, bool) { return float64(len(j.Failures())), j.Read }},
 	{"quorumlock_job_skipped", "Consecutive ticks skipped because a run was in progress.",
 		func(j *job) (float64, bool) { return float64(j.skipped()), j.Read }},
@@ -50,7 +55,9 @@ var jobGauges = []gauge[*job]{
 		}},
 	{"quorumlock_job_last_success_time_seconds", "Unix time at which the last successful run ended.",
 		func(j *job) (float64, bool) { return unix(j.Succeeded) }},
-	{"quorumlock_job_last_failure_time_seconds", "Unix time of the latest consecutive failure.",
+	{"quorumlock_job_last_failure_time_seconds",
+		"Unix time at which the last attempt of the newest consecutive failure started, or at" +
+			" which its tick was due if it never started.",
 		func(j *job) (float64, bool) { return unix(j.lastFailure()) }},
 	{"quorumlock_job_last_duration_seconds", "Duration of the last finished run.",
 		func(j *job) (float64, bool) {
@@ -62,7 +69,8 @@ var jobGauges = []gauge[*job]{
 	{"quorumlock_job_running", "1 while this replica runs the job, else 0.",
 		func(j *job) (float64, bool) { return bit(j.Running), true }},
 	{"quorumlock_job_run_start_time_seconds",
-		"Unix time at which the oldest run in progress started, on any replica.",
+		"Unix time at which the oldest run in progress started, on any replica. Aggregate it" +
+			" with min.",
 		func(j *job) (float64, bool) { return unix(j.runStart()) }},
 	{"quorumlock_job_queued_time_seconds",
 		"Unix time of the tick that waits for a slot or for the previous run.",
@@ -79,7 +87,8 @@ var jobGauges = []gauge[*job]{
 // limitGauge returns the gauge that depends on the time of the scrape.
 func limitGauge(now time.Time) gauge[*job] {
 	return gauge[*job]{"quorumlock_job_run_limit_seconds",
-		"How long a run may take: its timeout, or twice the duration of successful runs.",
+		"How long a run may take: until the timeout of its current call, or else twice the" +
+			" duration of successful runs.",
 		func(j *job) (float64, bool) {
 			limit, known := j.runLimit(now)
 			return limit.Seconds(), known
@@ -87,7 +96,8 @@ func limitGauge(now time.Time) gauge[*job] {
 }
 
 var nodeGauges = []gauge[node]{
-	{"quorumlock_node_votes", "1 if the node votes, else 0.",
+	{"quorumlock_node_votes",
+		"1 if the node votes, else 0. A node that refuses writes does not vote.",
 		func(n node) (float64, bool) { return bit(n.Err == nil), true }},
 	{"quorumlock_node_up", "1 if the node answers, else 0.",
 		func(n node) (float64, bool) { return bit(n.Reachable), true }},
@@ -98,7 +108,9 @@ var nodeGauges = []gauge[node]{
 }
 
 var joiningGauges = []gauge[node]{
-	{"quorumlock_node_joining", "1 if the node is in Config.Joining, else 0.",
+	{"quorumlock_node_joining",
+		"1 if the node is in Config.Joining, else 0. A joining node has no other metric, so" +
+			" it raises no alert.",
 		func(n node) (float64, bool) { return bit(n.Joining), true }},
 }
 
@@ -112,7 +124,8 @@ var replicaGauges = []gauge[*snapshot]{
 	{"quorumlock_quorum_size", "Votes that a lock or a tick needs.",
 		func(v *snapshot) (float64, bool) { return float64(v.nodes.Quorum()), true }},
 	{"quorumlock_history_read_time_seconds",
-		"Unix time of the last complete read of the job histories.",
+		"Unix time at which the job histories were last read from a majority of the nodes." +
+			" During an outage, the job metrics keep their values from that time.",
 		func(v *snapshot) (float64, bool) { return unix(v.readAt) }},
 	{"quorumlock_source_up", "1 if this replica can read its source of jobs, else 0.",
 		func(v *snapshot) (float64, bool) {
@@ -126,27 +139,36 @@ var replicaGauges = []gauge[*snapshot]{
 		func(v *snapshot) (float64, bool) {
 			return float64(v.rows.InvalidCount), !v.rows.LoadedAt.IsZero()
 		}},
-	{"quorumlock_source_contradicted_rows", "Rows for which lookups by name contradict the loads.",
+	{"quorumlock_source_contradicted_rows",
+		"Rows that the source returns when asked for all rows, but omits or changes when" +
+			" asked by name.",
 		func(v *snapshot) (float64, bool) {
 			return float64(v.rows.Contradicted), !v.rows.LoadedAt.IsZero()
 		}},
-	{"quorumlock_source_vanished_rows", "Rows that are gone since most vanished at once.",
+	{"quorumlock_source_vanished_rows",
+		"Rows that are gone since one load lacked over half of the unfinished rows: at least" +
+			" 10, or 3 if none was left. It is reset after a day.",
 		func(v *snapshot) (float64, bool) {
 			return float64(v.rows.Vanished), !v.rows.LoadedAt.IsZero()
 		}},
-	{"quorumlock_source_future_rows", "Rows whose Since is in the future.",
+	{"quorumlock_source_future_rows",
+		"Rows whose Since is over five minutes in the future.",
 		func(v *snapshot) (float64, bool) {
 			return float64(len(v.rows.FutureSince)), !v.rows.LoadedAt.IsZero()
 		}},
-	{"quorumlock_source_failing_rows", "Rows of the source whose last tick did not succeed.",
+	{"quorumlock_source_failing_rows",
+		"Unpaused rows whose last tick did not succeed.",
 		func(v *snapshot) (float64, bool) {
 			return float64(v.failingRows()), !v.rows.LoadedAt.IsZero() && !v.readAt.IsZero()
 		}},
-	{"quorumlock_slots_limit", "How many runs this replica allows at once.",
+	{"quorumlock_slots_limit",
+		"How many runs WithConcurrency allows at once on this replica.",
 		func(v *snapshot) (float64, bool) { return float64(v.slots.Limit), v.slots.Limit > 0 }},
 	{"quorumlock_slots_in_use", "Slots in use on this replica.",
 		func(v *snapshot) (float64, bool) { return float64(v.slots.InUse), true }},
-	{"quorumlock_slots_queued_ticks", "Ticks that wait for a slot on this replica.",
+	{"quorumlock_slots_queued_ticks",
+		"Ticks that wait for a slot on this replica. Replicas queue the same ticks, so" +
+			" aggregate it with max.",
 		func(v *snapshot) (float64, bool) { return float64(v.slots.Waiting), true }},
 	{"quorumlock_slots_wait_seconds", "How long the oldest queued tick has waited for a slot.",
 		func(v *snapshot) (float64, bool) { return v.slots.Longest.Seconds(), true }},

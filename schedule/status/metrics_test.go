@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -82,7 +81,7 @@ func TestTheLastSuccessOutlastsTheHistoryAndCanBeAManualRun(t *testing.T) {
 	})
 }
 
-func TestMetricsOfOddNamesAreValidAndAllAreInTheManual(t *testing.T) {
+func TestMetricsOfOddNamesAreValidAndAllAreExplained(t *testing.T) {
 	var text string
 	inBubble(t, func(f *fixture) {
 		a := f.replica("web-1")
@@ -95,11 +94,9 @@ func TestMetricsOfOddNamesAreValidAndAllAreInTheManual(t *testing.T) {
 			sample("failures", markup, 0), sample("failures", "two\nlines", 0),
 			sample("failures", `back\slash`, 0), sample("failures", `"\xff"`, 0)).Body.String()
 	})
-	manual, err := os.ReadFile("../../docs/monitoring.md")
-	must(t, err)
 	for _, name := range regexp.MustCompile(`# TYPE (\w+)`).FindAllStringSubmatch(text, -1) {
-		if !strings.Contains(string(manual), "`"+name[1]+"`") {
-			t.Errorf("%s is not in docs/monitoring.md", name[1])
+		if !regexp.MustCompile(`(?m)^# HELP ` + name[1] + ` \S.*\.$`).MatchString(text) {
+			t.Errorf("%s has no sentence as its HELP text", name[1])
 		}
 	}
 	if promtool, err := exec.LookPath("promtool"); err == nil {

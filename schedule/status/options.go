@@ -39,11 +39,16 @@ func WithoutErrors() PageOption { return func(p *page) { p.hideErrors = true } }
 // skip applies only to this replica's jobs with schedule.WithExactlyOnce. Check whom allow permits
 // it before you give a job that option.
 //
-// The POST blocks for at most 20 seconds. It responds with 303 on success, and otherwise with the
-// error. Other actions cover all jobs under the client's Prefix, including those of other replicas.
+// Other actions cover all jobs under the client's Prefix, including those of other replicas.
+//
+// The POST blocks for at most 20 seconds. It responds with 303 on success, 400 for an invalid form,
+// 403 without permission, 404 for an unknown job or tick, 409 if the job's state forbids the
+// action, and 503 if no replica or too few nodes answered. To repeat do=run safely, add a unique
+// key=TEXT of up to 64 bytes. A replica remembers 256 keys, and other replicas know a key for 15 s.
 //
 // The page of an incident, in which ticks of several jobs were missed, were lost or failed, reruns
-// them all in the background. It leaves out each job for which allow does not permit "rerun".
+// them all in the background. Only the replica that got the POST can stop those reruns. It leaves
+// out each job for which allow does not permit "rerun".
 //
 // Cross-site requests from browsers are rejected. A reverse proxy must pass the browser's Host, with
 // its port, in Host or X-Forwarded-Host.

@@ -197,7 +197,8 @@ func (j *job) mayRerun(t ledger.TickStatus) bool {
 }
 
 var owedGauges = []gauge[*job]{
-	{"quorumlock_job_owed_ticks", "Due ticks that have not committed, counted up to 1000.",
+	{"quorumlock_job_owed_ticks",
+		"Due ticks of WithExactlyOnce that have not committed, counted up to 1000.",
 		func(j *job) (float64, bool) { return float64(j.OwedTicks) * bit(j.owes()), true }},
 	{"quorumlock_job_owed_time_seconds", "Unix time at which the oldest owed tick became due.",
 		func(j *job) (float64, bool) {
@@ -207,7 +208,9 @@ var owedGauges = []gauge[*job]{
 }
 
 var owedErrorGauges = []gauge[*job]{
-	{"quorumlock_job_owed_error", "1 for the kind of the last error of the oldest owed tick.",
+	{"quorumlock_job_owed_error",
+		"1 if the oldest owed tick had an error. error_type is run, database, source or" +
+			" nodes. The status page has the text.",
 		func(j *job) (float64, bool) { return 1, j.owes() && j.OwedCause != "" }},
 }
 

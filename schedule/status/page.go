@@ -52,7 +52,7 @@ type page struct {
 // More than 40 jobs are listed in pages, with those that need attention first. ?q=WORDS searches
 // all names and tags, and the page of one job is at ?job=NAME. Times are in the Scheduler's
 // location. If no majority of the nodes answers within 150 ms, the page says so and shows the last
-// known state.
+// known state. The page works without JavaScript, and loads nothing from other hosts.
 func Page(s *schedule.Scheduler, opts ...PageOption) http.Handler {
 	replica, err := replicaOf(s)
 	p := &page{replica: replica}
