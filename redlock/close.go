@@ -9,12 +9,12 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// Close releases the locks that are still held and stops all background work. It blocks until that
-// is done, for at most 4 x NodeTimeout; use Shutdown if that may be too short.
+// Close releases the locks that are still held and stops all background work. It blocks for at most
+// 4 x NodeTimeout; use Shutdown if that may be too short. Keys on unreachable nodes expire with
+// their TTL.
 //
-// The contexts of held locks end with the cause ErrClosed. Waiting calls and all later calls return
-// ErrClosed. Your own clients stay open. Keys on unreachable nodes expire with their TTL. Close is
-// idempotent: later calls return the same result.
+// The contexts of held locks end with the cause ErrClosed, and waiting calls return that error.
+// Your own go-redis clients stay open.
 func (c *Client) Close() error {
 	if !c.initialized() {
 		return nil

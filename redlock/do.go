@@ -21,8 +21,7 @@ func (c *Client) Do(
 	return c.do(ctx, name, c.Lock, fn, opts)
 }
 
-// TryDo is like Do, but takes the lock with TryLock and does not wait for a holder. If the lock is
-// taken, fn is not called and the error matches ErrHeld.
+// TryDo is like Do, but takes the lock with TryLock.
 func (c *Client) TryDo(
 	ctx context.Context, name string, fn func(context.Context, *Lock) error, opts ...LockOption,
 ) error {

@@ -29,8 +29,7 @@ func (c *Client) DoAll(
 	return doAll(ctx, names, c.Lock, fn, opts)
 }
 
-// TryDoAll is like DoAll, but does not wait for a holder. If any name is taken, fn is not called
-// and the error matches ErrHeld.
+// TryDoAll is like DoAll, but takes each lock with TryLock.
 func (c *Client) TryDoAll(
 	ctx context.Context, names []string, fn func(context.Context, []*Lock) error,
 	opts ...LockOption,

@@ -13,27 +13,22 @@ import (
 )
 
 // The kinds of failure. With errors.Is, every error of this package matches at least one of these,
-// or the error of the caller's context, or both. A lock that is taken (ErrHeld) is never confused
-// with a Redis failure (ErrNoQuorum).
+// or the error of the caller's context, or both.
 var (
-	// ErrHeld means that a majority of the nodes reports another holder. Try again later. The
-	// nodes in Config.Joining count towards that majority.
+	// ErrHeld means that a majority of the nodes reports another holder, or keeps the lock for an
+	// earlier waiter. The nodes in Config.Joining count towards that majority. Try again later.
 	ErrHeld = errors.New("redlock: held by another")
 
-	// ErrNoQuorum means that too few nodes voted in time, or that contenders split the votes. It
-	// can also mean that the call timed out in this client's queue, behind thousands of others. The
-	// RoundError says which nodes did not vote, and why.
-	//
-	// After a failed TryLock or Lock, nothing is held. After a failed Extend, the lock stays usable
-	// until its validity ends.
+	// ErrNoQuorum means that too few nodes voted in time, that contenders split the votes, or that
+	// the call timed out in this client's queue, behind thousands of others. The RoundError says
+	// which nodes did not vote, and why.
 	ErrNoQuorum = errors.New("redlock: no quorum")
 
 	// ErrLost means that the lock was held but no longer is. Another client may hold it now.
 	ErrLost = errors.New("redlock: lost")
 
-	// ErrNotHeld means that the lock was never held, or was already released or detached. If the
-	// error also matches ErrLost, the lock had expired. If it also matches ErrHeld, another client
-	// holds the lock now.
+	// ErrNotHeld means that the lock was never held, or has ended. If it was lost, the error also
+	// matches ErrLost, and ErrHeld if another client holds it now.
 	ErrNotHeld = errors.New("redlock: not held")
 
 	// ErrClosed means that the client is closed.

@@ -9,20 +9,13 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// Extend resets the lock to its full TTL, counted from now. It is needed only with WithoutRenewal.
-// It asks the nodes once and blocks until a majority has answered, for at most NodeTimeout, or
-// until ctx ends. Only nodes that still have the key count; the key is restored on the others
-// afterwards.
-//
+// Extend resets the lock to its full TTL, counted from now. It is needed only with WithoutRenewal,
+// and does not move the limit of WithMaxHold; ExtendFor does. It blocks for at most NodeTimeout.
 // Errors:
 //
 //   - ErrLost: the validity had expired, or the keys were gone from a majority of the nodes.
-//   - ErrNoQuorum: too few nodes answered. The lock stays usable until Until.
-//   - The error of ctx: the lock also stays usable until Until.
-//   - ErrNotHeld: the lock was released.
-//   - ErrClosed: the client is closed.
-//
-// Extend does not move the limit of WithMaxHold; ExtendFor does.
+//   - ErrNoQuorum, or the error of ctx: the lock stays usable until Until.
+//   - ErrNotHeld or ErrClosed: the lock was released, or its client was closed.
 func (l *Lock) Extend(ctx context.Context) error { return l.extendNow(ctx, nil) }
 
 // ExtendFor confirms the lock with a majority as Extend does, and then limits it to d from now, as

@@ -31,17 +31,12 @@ type handle struct {
 	Voters  []string  `json:"v"` // addresses of the nodes that Resume may count
 }
 
-// Detach ends this Lock without releasing it, and returns a handle. Pass the handle to Resume,
-// once, in this or another process. Resume continues to hold the lock without a gap and with the
-// same fencing token. The lock is not renewed in between, so resume it within its TTL. Keep the
-// handle secret, because it is all that is needed to take over the lock.
+// Detach ends this Lock without releasing it, and returns a handle for Client.Resume in this or
+// another process. The lock is not renewed in between, so resume it within its TTL. Keep the handle
+// secret, because it is enough to take over the lock.
 //
 // Detach does not block. The context of this Lock ends with a cause that matches ErrNotHeld. If
 // there is nothing to detach, the error matches ErrLost, ErrNotHeld or ErrClosed.
-//
-// Resume asks only the nodes that were known to have the key at the time of Detach, and needs a
-// majority of all nodes. For up to 50 ms after the lock was won, only a bare majority may be known.
-// Resume then needs an answer from each of those nodes.
 func (l *Lock) Detach() (string, error) {
 	if l == nil || l.client == nil {
 		return "", &RoundError{Op: "detach", kinds: []error{ErrNotHeld}}
@@ -52,6 +47,9 @@ func (l *Lock) Detach() (string, error) {
 	if l.state != held {
 		return "", l.endedError("detach")
 	}
+	// Resume asks only the Voters, the nodes that are known to have the key, and needs a majority
+	// of all nodes. For up to 50 ms after the lock was won, only a bare majority may be known.
+	// Resume then needs an answer from each of those nodes.
 	payload, err := json.Marshal(handle{
 		Prefix: []byte(l.client.cfg.Prefix), Name: []byte(l.name), Token: l.hold.Token(),
 		Fencing: l.fencing, TTL: int64(l.hold.TTL()),
@@ -92,19 +90,15 @@ func parseHandle(text string) (handle, error) {
 }
 
 // Resume takes over a detached lock, with the same name and fencing token. A handle carries no
-// options: only opts apply, and WithMinHold and WithMaxHold count from now. Resume asks the nodes
-// once and blocks for at most NodeTimeout, or until ctx ends.
+// options: only opts apply, and WithMinHold and WithMaxHold count from now. Resume blocks for at
+// most NodeTimeout. If several calls use the same handle, at most one succeeds.
 //
-// The client must have the same Prefix and the same nodes under the same addresses, in any order.
-// (Sentinel clients have no address and must be in the same order.) If several calls use the same
-// handle, at most one succeeds.
+// The client must have the same Prefix and the same addresses, in any order. Sentinel clients have
+// no address, and must be in the same order. Errors:
 //
-// Errors:
-//
-//   - ErrInvalid: the handle is damaged, or belongs to a client with another Prefix or other nodes.
+//   - ErrInvalid: the handle is damaged, or belongs to another Prefix or other nodes.
 //   - ErrLost: the lock has ended, or was already resumed. If it is held, also ErrHeld.
 //   - ErrNoQuorum: too few nodes answered. Resume can be retried until the TTL has passed.
-//   - ErrClosed, or the error of ctx.
 func (c *Client) Resume(ctx context.Context, text string, opts ...LockOption) (*Lock, error) {
 	h, err := parseHandle(text)
 	if err != nil {

@@ -27,9 +27,8 @@ type NodeStatus struct {
 	Err           error         // a *NodeError that says why it does not vote; nil: it votes
 }
 
-// Nodes asks every node for its state. It blocks until all have answered, for at most NodeTimeout,
-// or until ctx ends. For a new node this counts as the first contact, so the node votes MaxTTL
-// later.
+// Nodes asks every node for its state, and blocks for at most NodeTimeout. On a new node it starts
+// the quarantine, like any first contact.
 func (c *Client) Nodes(ctx context.Context) []NodeStatus {
 	if !c.initialized() {
 		return nil
@@ -91,16 +90,16 @@ func (c *Client) ClockOffset() time.Duration {
 	return offset
 }
 
-// Admit ends the quarantine of nodes, so that they vote immediately instead of after Config.MaxTTL.
-// It is for an operator who knows that the nodes are new, or cannot have lost a lock that is still
-// held. Do not call it in startup code: if a node has lost such a lock, a second client can then
-// acquire it. Fencing tokens keep increasing in either case.
+// Admit ends the quarantine of nodes, and resets their count of Redis replicas. It is for an
+// operator who knows that the nodes cannot have lost a lock that is still held. Do not call it in
+// startup code: a second client could acquire such a lock. Fencing tokens keep increasing in either
+// case.
 //
 // Name the nodes as in Config.Addrs, or as errors show them. Without names, Admit admits all nodes
 // except those in Config.Joining, which cannot be admitted.
 //
-// Admit blocks until the nodes have answered, for at most NodeTimeout, or until ctx ends. The error
-// joins one NodeError for each node that was not admitted; the other nodes were admitted.
+// Admit blocks for at most NodeTimeout. The error joins a NodeError for each node that was not
+// admitted.
 func (c *Client) Admit(ctx context.Context, nodes ...string) error {
 	if !c.initialized() {
 		return withOp("admit", "", errUninitialized)

@@ -108,6 +108,9 @@ func describeDuplicateEntry(a, b redis.UniversalClient) string {
 }
 
 // possibleTestServers returns the user's clients that use Sentinel or a loopback address.
+//
+// New waits for these once, because their server may be the miniredis of a test that is about to
+// end.
 func (cfg *Config) possibleTestServers() (nodes vote.Set) {
 	for i, client := range cfg.Clients {
 		if addr := client.Options().Addr; addr == sentinelAddr || isLoopback(addr) {

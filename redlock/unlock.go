@@ -24,31 +24,17 @@ type releaseCall struct {
 	err        error // readable once wg is done
 }
 
-// Unlock releases the lock. It deletes only this lock's keys, never another client's. The lock is
-// unusable as soon as Unlock is called: its context ends and renewal stops. Unlock blocks until a
-// majority of the nodes is known not to have the key, for at most 2 x NodeTimeout. It uses only
-// the values of ctx, so a deferred Unlock still works after ctx has ended. Nodes that did not
-// confirm are retried in the background until the key expires.
+// Unlock releases the lock, and never deletes another client's keys. The lock's context ends at
+// once. Unlock then blocks until a majority of the nodes has confirmed, for at most 2 x
+// NodeTimeout. It uses only the values of ctx, so a deferred Unlock works after ctx has ended.
 //
 // Unlock may be called again; after a success it returns nil. Errors:
 //
-//   - ErrNoQuorum: too few nodes confirmed. Call Unlock again, or rely on the background retries.
-//   - ErrNotHeld and ErrLost: the lock had been lost, or its keys had expired or were deleted.
-//   - ErrNotHeld, ErrLost and ErrHeld: the lock had been lost, and another client holds it now.
-//   - ErrNotHeld alone: the lock was never held, or was detached.
+//   - ErrNoQuorum: too few nodes confirmed. The client retries in the background until the keys
+//     expire.
+//   - ErrNotHeld: the lock was never held, was detached, or was lost. If a hook or a proxy repeats
+//     the release, a released lock can appear lost.
 //   - ErrClosed: Close has released the lock, or left it to expire.
-//
-// With WithMinHold, an early Unlock sets the keys to expire at the end of that period instead of
-// deleting them.
-//
-// Unlock also succeeds without finding the key in these cases:
-//
-//   - The node has lost its data. It is then in quarantine, so no other client had the lock.
-//   - The release was sent twice, because a reply was lost.
-//   - Unlock is called again after ErrNoQuorum, and another client holds the lock by then.
-//
-// If a hook or a proxy repeats the release, Unlock can return ErrLost although it released the
-// lock.
 func (l *Lock) Unlock(ctx context.Context) error {
 	if l == nil || l.client == nil {
 		return &RoundError{Op: "unlock", kinds: []error{ErrNotHeld}}
@@ -106,6 +92,9 @@ func (call *releaseCall) decided(got quorum.ReleaseResult) {
 }
 
 // checkForLoss finishes a release that did not find the key on a majority.
+//
+// That is no loss if the release was sent twice because a reply was lost. Nor is it one if the
+// nodes have lost their data: they are then in quarantine, so no other client had the lock.
 func (call *releaseCall) checkForLoss(got quorum.ReleaseResult) {
 	l := call.lock
 	l.mu.Lock()

@@ -27,13 +27,11 @@ func (n *Node) Name() string { return n.fake.Name() }
 // Stop kills the node. It refuses connections from now on, and messages in flight are lost.
 func (n *Node) Stop() { n.fake.Faults().Down(true) }
 
-// Start restarts a stopped node with the keys that have not expired. Like a real node, it cannot
-// prove that it kept all its data, so it does not vote for MaxTTL, unless
-// Config.DisableRestartGuard is set. Locks whose keys it still has can be renewed immediately.
+// Start restarts a stopped node with the keys that have not expired. Their locks can be renewed
+// during its quarantine.
 func (n *Node) Start() { n.start(n.fake.Restart) }
 
-// StartEmpty restarts a stopped node without its data. The node does not vote for MaxTTL, by which
-// time every lock that it lost has expired.
+// StartEmpty restarts a stopped node without its data.
 func (n *Node) StartEmpty() { n.start(n.fake.RestartEmpty) }
 
 func (n *Node) hasAddr(addr string) bool { return redisnode.SameAddr(addr, n.Name()) }
@@ -60,7 +58,7 @@ func (n *Node) Delay(d time.Duration) {
 }
 
 // Cut partitions the node from the given clients, or from all clients if none is given. Requests
-// and replies vanish, as in a network that drops packets.
+// and replies vanish. To the others, a client that is cut off from all nodes has crashed.
 func (n *Node) Cut(clients ...*redlock.Client) { n.partition(true, clients) }
 
 // Heal ends a Cut for the given clients, or every Cut of this node if none is given.

@@ -1,26 +1,41 @@
-// Command quorumlock is a tool for operators on call. It shows the state of nodes, locks and
-// scheduled jobs. It can pause, resume, run, rerun, cancel and forget a job, drop its catch-up
-// runs, refresh the jobs from a source, admit a node, and release a lock that another client holds.
-// It also plans and checks a change of the nodes.
+// Command quorumlock shows the state of nodes, locks and scheduled jobs, acts on them, and plans a
+// change of the nodes. "quorumlock -help" lists its commands, flags and exit statuses. "go run"
+// turns every failure into status 1, so install the command for use in scripts.
 //
 //	go install github.com/quorumlock/quorumlock/redlock/cmd/quorumlock@latest
-//	quorumlock -addrs a:6379,b:6379,c:6379 nodes
+//	quorumlock -addrs a:6379,b:6379,c:6379 -prefix shop: nodes
 //
-// The command talks only to the nodes, not to the processes that use them. It cannot say how many
-// clients wait for a lock, or whether a holder is still working. Only admit raises a node's MaxTTL
-// or changes when a node votes.
+// The command talks only to the nodes, so it works while your service is down. Only run, rerun,
+// rerun-all and drop need a replica. It cannot say how many clients wait for a lock, or whether a
+// holder is still working. Only admit changes a node's MaxTTL or when the node votes.
 //
-// The exit status is:
+// # Commands
 //
-//	0  success
-//	1  no such job or tick, no recorded list, or any other error
-//	2  usage error, or ErrInvalid
-//	3  ErrHeld; for run and rerun, a run is in progress or the tick is taken
-//	4  ErrNoQuorum; for the nodes command, also if less than a majority votes
-//	5  ErrLost
-//	6  ErrNotHeld; for cancel, the job is not running
-//	7  lists: the clients' lists differ but are safe, or a node is not ready for the next deploy
-//	8  lists: a client's list is unsafe beside -addrs
+//   - nodes shows each node's clock minus this machine's as CLOCK, and the largest MaxTTL of its
+//     clients as MAXTTL. It exits with 4 if less than a majority votes, as under an unused prefix.
+//   - inspect, watch and free take a lock's name. A running job holds the lock ql:run:JOB. Free a
+//     lock only if its holder is dead.
+//   - run is Trigger in package schedule, and drop is DropCatchUp.
+//   - pause needs "--" before a reason with a word that starts with "-".
+//   - rerun-all -yes waits ten minutes for each result, or longer if the job's runs take longer. It
+//     exits with 1 if a tick did not succeed, was left out, or was skipped because of a rerun.
 //
-// "go run" turns every failure into 1, so build the command for use in scripts.
+// # JSON
+//
+// With -json, names are not shortened, and errors go to standard error as text. These keys appear
+// only if they apply:
+//
+//   - A job has pause, with since, by, reason and ignored_by. With WithExactlyOnce it has
+//     exactly_once, owed_ticks, oldest_owed and owed_cause.
+//   - A tick has manual, rerun, waits_for_run, owed, next_retry and the time given_up. The cause of
+//     a missed tick is source, slot or quorum.
+//   - A list has joining, off and unsafe_with. A planned deploy has joining, warnings and
+//     pauses_locks, and the nodes to empty, admit and reset before it.
+//
+// An action's outcome is recorded, started, unknown, or ambiguous with candidates. After any other
+// error, no object is printed.
+//
+// For each tick, rerun-all -yes prints the outcome done, failed, not_started, unknown, taken (by
+// another run) or skipped (due during a rerun). A line with count and last_time stands for ticks
+// that were left out; a dry run gives the reason in left_out.
 package main
