@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"runtime/debug"
 	"strings"
 	"sync/atomic"
@@ -211,16 +210,14 @@ func TestARedisWithoutInfo(t *testing.T) {
 	}
 }
 
-// The error must be the one that docs/redis.md shows.
+// The error must say what to change, because docs/redis.md does not repeat it.
 func TestARedisClusterNeedsAHashTag(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 1, WithConfig("cluster-enabled yes"))
 	f.sendToNodes(1, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
 	got := f.wantRefused(f.newClient(redlock.Config{}), "report", redlock.ErrNoQuorum).Error()
-	page, err := os.ReadFile("../docs/redis.md")
-	f.must(err)
-	text := strings.ReplaceAll(got, f.Addrs()[0], "redis:6379")
-	if !strings.Contains(string(page), text) {
-		t.Errorf("docs/redis.md does not show %q", text)
+	const want = `needs a hash tag in the key prefix. Set Prefix: "{myapp}:"`
+	if !strings.Contains(got, want) {
+		t.Errorf("got %q, want it to contain %q", got, want)
 	}
 }

@@ -199,6 +199,10 @@ func (sub *Subscription) onRelease(i int, position, first, since, release string
 // headStart returns how long the first client in the queue may try alone. since is the start of its
 // wait, as a node reports it. The time grows with the wait, so that a distant client succeeds in
 // the end. await.lua has the same formula.
+//
+// A later waiter thus never overtakes a first waiter whose round trip is below minHeadStart. Up to
+// maxHeadStart it can do so for about eight round trips, and above that without limit. An overtaken
+// waiter keeps its place. A dead one leaves the lock idle for one head start.
 func (s *subscriptions) headStart(since string) time.Duration {
 	began, err := strconv.ParseFloat(since, 64)
 	if err != nil {

@@ -97,16 +97,8 @@ func TestAShortProcessWaitsForARestartedNode(t *testing.T) {
 	})
 }
 
-var errStaleToken = errors.New("a later holder of the lock has already written")
-
-// fenced runs write in a transaction, unless the database has seen a larger token.
-func fenced(ctx context.Context, db *sql.DB, lock *redlock.Lock, write func(*sql.Tx) error) error {
-	tx, err := db.BeginTx(ctx, nil)
-	if err != nil {
-		return err
-	}
-	defer tx.Rollback()
-
+// fence fails if the database has seen a larger token than the lock's.
+func fence(ctx context.Context, tx *sql.Tx, lock *redlock.Lock) error {
 	result, err := tx.ExecContext(ctx, `
 		INSERT INTO fences (name, token) VALUES ($1, $2)
 		ON CONFLICT (name) DO UPDATE SET token = excluded.token
@@ -115,19 +107,13 @@ func fenced(ctx context.Context, db *sql.DB, lock *redlock.Lock, write func(*sql
 		return err
 	}
 	rows, err := result.RowsAffected()
-	if err != nil {
-		return err
+	if err == nil && rows == 0 {
+		return errors.New("a later holder of the lock has already written")
 	}
-	if rows == 0 {
-		return errStaleToken
-	}
-	if err := write(tx); err != nil {
-		return err
-	}
-	return tx.Commit()
+	return err
 }
 
-var _ = fenced // never run, because the module has no SQL driver
+var _ = fence // never run, because the module has no SQL driver
 
 // runAsLeader runs work on one replica at a time, until ctx is canceled.
 func runAsLeader(ctx context.Context, client *redlock.Client,
@@ -145,26 +131,6 @@ func runAsLeader(ctx context.Context, client *redlock.Client,
 		}
 	}
 	return nil
-}
-
-func TestWorkStopsWhenTheLockIsLost(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		nodes := redlocktest.Start(t, 3)
-		client, err := nodes.Client(redlock.Config{})
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		err = client.Do(t.Context(), "report", func(ctx context.Context, _ *redlock.Lock) error {
-			nodes.Node(0).Stop()
-			nodes.Node(1).Stop() // one node of three is not a quorum
-			<-ctx.Done()         // takes seconds of virtual time, and no real time
-			return nil
-		})
-		if !errors.Is(err, redlock.ErrLost) {
-			t.Errorf("got %v, want ErrLost", err)
-		}
-	})
 }
 
 func TestCallsOnAFreeAndOnAHeldLock(t *testing.T) {

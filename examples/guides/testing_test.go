@@ -2,6 +2,7 @@ package guides
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -55,6 +56,7 @@ func TestThreeReplicasRunTheTickOnce(t *testing.T) {
 	})
 }
 
+// To the others, a replica that is cut off from all nodes has crashed.
 func TestAnotherReplicaFinishesTheTickAfterACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(2*time.Hour + 59*time.Minute)
@@ -81,6 +83,7 @@ func TestAnotherReplicaFinishesTheTickAfterACrash(t *testing.T) {
 	})
 }
 
+// The outage is a Cut and not a Stop: after most nodes restart, earlier ticks are reported as lost.
 func TestATickIsCaughtUpAfterAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(2*time.Hour + 58*time.Minute)
@@ -98,6 +101,26 @@ func TestATickIsCaughtUpAfterAnOutage(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		if n := len(ticks); n != 1 || !(<-ticks).Missed {
 			t.Errorf("got %d runs, want only a catch-up run", n)
+		}
+	})
+}
+
+func TestWorkStopsWhenTheLockIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Start(t, 3)
+		client, err := nodes.Client(redlock.Config{})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		err = client.Do(t.Context(), "report", func(ctx context.Context, _ *redlock.Lock) error {
+			nodes.Node(0).Stop()
+			nodes.Node(1).Stop() // one node of three is not a quorum
+			<-ctx.Done()         // takes seconds of virtual time, and no real time
+			return nil
+		})
+		if !errors.Is(err, redlock.ErrLost) {
+			t.Errorf("got %v, want ErrLost", err)
 		}
 	})
 }

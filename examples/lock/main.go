@@ -1,4 +1,8 @@
-// Command lock is the program of docs/locks.md.
+// Command lock works under a lock; see docs/locks.md. Start three nodes, and two processes that
+// take turns:
+//
+//	for port in 7001 7002 7003; do redis-server --bind 127.0.0.1 --port $port --save "" & done
+//	go run . & go run .
 package main
 
 import (

@@ -17,6 +17,11 @@ import (
 // A go-redis ClusterClient would not do: it sends INFO to another member than the scripts, and it
 // follows ASK to a member that has only some of the keys. Safety does not depend on the route,
 // because a member refuses scripts for a slot that it does not serve.
+//
+// Besides a failover and a move of the slot, two events start a quarantine. One is the healing of a
+// partition in which some clients reached only the old primary. The other is an atomic migration of
+// other slots from the primary, within 25 s after it received a slot or while it has lost all its
+// Redis replicas.
 type ClusterNode struct {
 	name   string
 	router *router

@@ -30,7 +30,8 @@ const (
 // at once, and not when a caller next needs the node.
 //
 // The health check keeps a Pub/Sub subscription open, because only such a connection reports a
-// break without a request.
+// break without a request. An idle client thus notices a restart within a second, a power failure
+// within about 8 s, and a flush within 10 s.
 //
 // The fields after triedAt are guarded by member.mu.
 type healthCheck struct {
