@@ -88,7 +88,7 @@ func TestInvalidConfigs(t *testing.T) {
 			[]string{"Clients[0] and Clients[1]"}},
 		"too many nodes": {redlock.Config{Addrs: make([]string, 65)}, []string{"65 nodes", "Addrs[64]"}},
 		"TTL too short": {with(func(c *redlock.Config) { c.TTL = 999 * time.Microsecond }),
-			[]string{"TTL 999µs"}},
+			[]string{"TTL 999µs", "at least 3ms"}},
 		"TTL negative": {with(func(c *redlock.Config) { c.TTL = -1 }), []string{"TTL -1ns"}},
 		"TTL without validity": {with(func(c *redlock.Config) { c.TTL = 2 * time.Millisecond }),
 			[]string{"TTL 2ms", "no validity"}},
