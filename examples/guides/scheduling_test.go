@@ -1,8 +1,10 @@
 package guides
 
 import (
+	"context"
 	"log"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -23,19 +25,37 @@ func TestTheOptionsAreAccepted(t *testing.T) {
 	defer scheduler.Shutdown(t.Context())
 	_, err = scheduler.Add("report", gocron.CronJob("* * * * *", false), report,
 		schedule.WithTimeout(10*time.Second), schedule.WithRetry(3, time.Second),
-		schedule.WithCatchUp(1, time.Hour))
+		schedule.WithAttempts(3), schedule.WithCatchUp(1, time.Hour),
+		schedule.WithCatchUpAfterRestart())
 	check(t, err)
 }
 
-func TestTheRewrittenCrontabsCauseNoWarning(t *testing.T) {
+func TestOnlyBothOptionsCatchUpAfterARestartOfTheOnlyRedis(t *testing.T) {
 	t.Parallel()
-	scheduler := newScheduler(t)
-	for _, crontab := range []string{
-		"0 12 * * *", "0 3 * * MON-FRI", "0 3 * * MON,THU,SUN", "0 3 * * MON#1", "0 3 * * SUN#1",
+	catchUp := schedule.WithCatchUp(1, time.Hour)
+	for want, opts := range [][]schedule.JobOption{
+		{catchUp},
+		{catchUp, schedule.WithCatchUpAfterRestart()},
 	} {
-		got, err := scheduler.Check(schedule.Job{Name: "job", When: gocron.CronJob(crontab, false)}, 1)
-		if err != nil || len(got.Warnings) > 0 {
-			t.Errorf("%s: got warnings %q, error %v", crontab, got.Warnings, err)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			nodes := redlocktest.Start(t, 1)
+			scheduler, err := schedule.New(newClient(t, nodes))
+			check(t, err)
+			defer scheduler.Shutdown(t.Context())
+			runs := make(chan schedule.Tick, 10)
+			_, err = scheduler.Add("report", gocron.CronJob("2 0 * * *", false),
+				func(_ context.Context, tick schedule.Tick) error { runs <- tick; return nil }, opts...)
+			check(t, err)
+			scheduler.Start()
+
+			time.Sleep(90 * time.Second) // virtual time, from midnight UTC
+			nodes.Node(0).Stop()
+			time.Sleep(2 * time.Minute)
+			nodes.Node(0).Start()
+			time.Sleep(3 * time.Minute)
+			if len(runs) != want {
+				t.Errorf("with %d options: got %d runs, want %d", len(opts), len(runs), want)
+			}
+		})
 	}
 }

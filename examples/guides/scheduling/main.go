@@ -26,9 +26,11 @@ func main() {
 		log.Fatal(err)
 	}
 	_, err = scheduler.Add("report", gocron.CronJob("* * * * *", false), report,
-		schedule.WithTimeout(10*time.Second), // for each call
+		schedule.WithTimeout(10*time.Second), // cancel a call that hangs
 		schedule.WithRetry(3, time.Second),   // after an error, call again in 1, 2 and 4 s
-		schedule.WithCatchUp(1, time.Hour))   // after downtime, run the newest missed tick
+		schedule.WithAttempts(3),             // after a crash, start again on another replica
+		schedule.WithCatchUp(1, time.Hour),   // after downtime, run the newest missed tick,
+		schedule.WithCatchUpAfterRestart())   // even if Redis has restarted
 	if err != nil {
 		log.Fatal(err)
 	}

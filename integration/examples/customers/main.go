@@ -58,7 +58,7 @@ func reports(ctx context.Context, names ...string) (jobs []schedule.Job, err err
 			Options: []schedule.JobOption{
 				schedule.WithRowError(err), // an unknown zone stops only this job
 				schedule.WithZone(zone),
-				schedule.WithCatchUp(1, 12*time.Hour), // after downtime of the service, send the newest late
+				schedule.WithCatchUp(1, 12*time.Hour), // after an outage, send the newest late
 				schedule.WithTags(customer),           // the status page searches names and tags
 			},
 		})

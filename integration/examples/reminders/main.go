@@ -1,4 +1,13 @@
-// Command reminders is the program for reminders in docs/database.md, which has its tables.
+// Command reminders is the program for reminders in docs/database.md. It needs DATABASE_URL,
+// REDIS_ADDR and these tables:
+//
+//	CREATE TABLE reminders (job text PRIMARY KEY, customer text NOT NULL,
+//	    title text NOT NULL, due timestamptz NOT NULL);
+//	CREATE TABLE inbox (customer text NOT NULL, title text NOT NULL);
+//
+// While it runs, add a reminder. Half a minute later, it is in the inbox:
+//
+//	INSERT INTO reminders VALUES ('reminder:1', 'acme', 'Call back', now() + interval '30 seconds');
 package main
 
 import (
