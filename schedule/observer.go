@@ -18,10 +18,13 @@ type Observer struct {
 	Ended   func(TickEvent) // a run has ended; Err is its error, its panic, or the loss of its lock
 	Skipped func(TickEvent) // this replica does not run a tick; Err says why, see ErrTickTaken
 
-	// Missed is called some time after Grace if no replica ran a tick, or if its run has no
-	// result. Err matches ErrTickMissed or ErrTickLost. Each such tick is reported once, on one
-	// replica, either as its own event or in the Earlier count of a later one. If Missed is nil,
-	// the replica logs a warning instead. It may sum up many of them in one line, a minute later.
+	// Missed is called some time after Grace if no replica ran a tick, or if its run has no result.
+	// Err matches ErrTickMissed or ErrTickLost. One replica reports each such tick, as its own event
+	// or in the Earlier count of a later one. If Missed is nil, the replica logs a warning instead.
+	//
+	// Reports are best effort; see docs/guarantees.md. They need the job's schedule on the nodes, so
+	// keep a replica up for a minute after a deploy or a loss of data, and do not restart all
+	// replicas while Redis is down.
 	//
 	// Missed may block. Only later calls for the same job wait for it, and Shutdown until its
 	// context ends.

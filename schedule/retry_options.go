@@ -23,16 +23,15 @@ func WithTimeout(d time.Duration) JobOption {
 // hour. retries must be from 0 to 100; the default is 0. backoff must be positive and at most an
 // hour.
 //
-// There is no retry after a panic, a [Permanent] error, [Cancel], or the loss of the run lock. To
-// survive a crash, use [WithAttempts].
+// There is no retry after a panic, a [Permanent] error, [Cancel], or the loss of the run lock.
 //
 // All calls belong to one run on one replica, and differ only in Tick.Retry. They share the fencing
 // token, the run lock, the entry in the history, and the calls of Observer.Started and Ended. So
 // under OverlapSkip, ticks that are due during a backoff are skipped. [Pause] does not stop the
-// retries. Until the run ends, the history shows its last error and the time of its next retry.
+// retries.
 //
-// A backoff frees the run's slot of [WithConcurrency], and the retry queues like a tick that is due
-// then. With both OverlapAllow and WithTimeout, the run fails once it has queued for its Grace.
+// With [WithConcurrency], a retry queues for a slot like a new tick. With both OverlapAllow and
+// WithTimeout, the run fails once it has queued for its Grace.
 //
 // Shutdown ends a backoff immediately, and Remove after a second. The run then fails with the last
 // error. With [WithAttempts] it counts as interrupted instead, and the next attempt has its own

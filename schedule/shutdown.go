@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Shutdown stops the scheduler. The replica stops claiming ticks, and immediately releases claims
-// that it has not committed, so that other replicas run those ticks. The client stays open.
+// Shutdown stops the scheduler. Other replicas run the ticks that this one has not taken yet. The
+// client stays open.
 //
 // Runs in progress may finish until ctx ends. Shutdown then cancels their contexts and returns
 // within a second, with an error that names their jobs and matches the error of ctx. A run that

@@ -64,8 +64,9 @@ const (
 	// OverlapSkip skips the tick permanently, so that a job has at most one run at a time across
 	// all replicas. Each run holds a lock, and its context is canceled if the lock is lost.
 	OverlapSkip Overlap = iota
-	// OverlapAllow runs the tick concurrently. A delayed run can therefore start after the run of
-	// a later tick, which has the larger Token.
+	// OverlapAllow runs the tick concurrently, so a delayed run can start after that of a later tick,
+	// which has the larger Token. Runs hold no lock, and only Shutdown, Cancel and WithTimeout cancel
+	// their context. Set WithTimeout, or a crash during a run is not reported.
 	OverlapAllow
 	// OverlapWait starts the tick when the run ends, however long after Grace, with Tick.Missed
 	// false. Runs hold a lock as under OverlapSkip. Only the newest tick waits: when the next one is
@@ -73,7 +74,6 @@ const (
 	//
 	// A tick waits for every kind of run, also for a manual one, and until Resume if the job is
 	// paused meanwhile. Further attempts and catch-up runs go first. If the run's replica crashes or
-	// shuts down, another replica starts the tick within about 10 s of the run lock's end. gocron's
-	// monitors and listeners do not see such a late start. Add rejects it with WithHistory(0).
+	// shuts down, another replica starts the tick within about 10 s of the run lock's end.
 	OverlapWait
 )

@@ -9,20 +9,16 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// Health returns a handler for liveness and readiness probes. It responds with one line of text:
+// Health returns a handler for liveness and readiness probes. It never waits for a node, but uses
+// their last known state. It responds with one line of text:
 //
-//   - 200 while the Scheduler runs, even without a quorum, because restarting a service does not
-//     bring its nodes back. The line then says "no quorum", or "starting" while a replica that has
-//     just started waits for new nodes to vote.
+//   - 200 while the Scheduler runs, even without a quorum. The line then says "no quorum", or
+//     "starting" while a new replica waits for new nodes to vote.
 //   - 503 before Start, once Shutdown has been called, and when the client is closed.
 //   - With ?need=quorum, also 503 while no majority of the nodes votes.
 //
 // If the source of jobs fails, or another client has an unsafe list of nodes, the line ends with a
-// warning. The status does not change, because a database outage or one misconfigured client must
-// not take all replicas out of service.
-//
-// The handler never waits for a node. It uses the last known state of the nodes, and checks them in
-// the background for the next probe.
+// warning, and the status does not change.
 func Health(s *schedule.Scheduler) http.Handler {
 	replica, err := replicaOf(s)
 	if err != nil {
@@ -38,6 +34,9 @@ func Health(s *schedule.Scheduler) http.Handler {
 	})
 }
 
+// health returns the response to a probe. By default, faults outside this replica do not fail it: a
+// restart would not bring the nodes or the database back, and one misconfigured client must not
+// take all replicas out of service.
 func (r *replica) health(needs []string) (code int, line string) {
 	if slices.ContainsFunc(needs, func(need string) bool { return need != "quorum" }) {
 		return http.StatusBadRequest, "status: need: use need=quorum, or omit the parameter"

@@ -12,16 +12,16 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/timeline"
 )
 
-// Metrics returns a handler that reports this replica's jobs and the nodes as gauges, in the
-// Prometheus text format. The HELP lines of a response explain each metric. A job's values cover
-// its ticks on all replicas, so aggregate replicas with max, not sum.
+// Metrics returns a handler that reports this replica's jobs and the nodes as Prometheus gauges,
+// which their HELP lines explain. A job's values cover its ticks on all replicas, so aggregate
+// replicas with max, not sum. A job name with invalid UTF-8 or control characters is quoted as in
+// Go.
 //
 // If a source has more than 100 rows, at most 100 have gauges of their own: rows that fail, owe
-// ticks, are paused, have different schedules, or have been running for ten minutes. A job name
-// with invalid UTF-8 or control characters is quoted as in Go, so that no two jobs share a series.
+// ticks, are paused, have different schedules, or have been running for ten minutes.
 //
-// A scrape waits at most five seconds for the nodes. While no majority answers, a scrape succeeds
-// within one second and the job metrics keep their last values. Unknown values are omitted.
+// A scrape waits at most five seconds for the nodes. While no majority answers, it succeeds within
+// one second, and the job metrics keep their last values. Unknown values are omitted.
 func Metrics(s *schedule.Scheduler) http.Handler {
 	replica, err := replicaOf(s)
 	if err != nil {

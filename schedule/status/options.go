@@ -23,9 +23,9 @@ func WithLink(f func(t schedule.Tick, replica string) string) PageOption {
 // still shows what failed, why a row is invalid, and why a node is not voting.
 func WithoutErrors() PageOption { return func(p *page) { p.hideErrors = true } }
 
-// WithControls lets visitors act on a job if allow returns true. The job's page shows a button for
-// each action that applies. The button leads to a confirmation page, which posts a form to the job's
-// page:
+// WithControls lets visitors act on a job if allow returns true. allow receives the value of do as
+// its action. It is called concurrently: on a GET to decide whether to show a button, and again on
+// the POST. A nil allow permits nothing. Each button posts a form to the job's page:
 //
 //	do=run               schedule.Trigger
 //	do=rerun&at=TIME     schedule.Rerun; TIME is in RFC 3339 format
@@ -37,34 +37,28 @@ func WithoutErrors() PageOption { return func(p *page) { p.hideErrors = true } }
 //	do=skip&at=TIME      Scheduler.Skip, which gives up work for good
 //
 // skip applies only to this replica's jobs with schedule.WithExactlyOnce. Check whom allow permits
-// it before you give a job that option.
-//
-// Other actions cover all jobs under the client's Prefix, including those of other replicas.
+// it before you give a job that option. Other actions cover all jobs under the client's Prefix.
 //
 // The POST blocks for at most 20 seconds. It responds with 303 on success, 400 for an invalid form,
 // 403 without permission, 404 for an unknown job or tick, 409 if the job's state forbids the
 // action, and 503 if no replica or too few nodes answered. To repeat do=run safely, add a unique
 // key=TEXT of up to 64 bytes. A replica remembers 256 keys, and other replicas know a key for 15 s.
 //
-// The page of an incident, in which ticks of several jobs were missed, were lost or failed, reruns
-// them all in the background. Only the replica that got the POST can stop those reruns. It leaves
-// out each job for which allow does not permit "rerun".
+// The page of an incident reruns the ticks of several jobs in the background, where allow permits
+// "rerun". It leaves out paused jobs, manual runs, ticks that were dropped or wait for catch-up,
+// and times that an edited schedule no longer has. Only the replica that got the POST can stop the
+// reruns. If the nodes cannot be read for 30 s, confirm them again.
 //
-// Cross-site requests from browsers are rejected. A reverse proxy must pass the browser's Host, with
-// its port, in Host or X-Forwarded-Host.
-//
-// allow receives the value of do as its action. It is called concurrently: on a GET to decide
-// whether to show a button, and again on the POST. A nil allow permits nothing.
+// Cross-site requests from browsers are rejected. A reverse proxy must pass the browser's Host,
+// with its port, in Host or X-Forwarded-Host.
 func WithControls(allow func(r *http.Request, action, job string) bool) PageOption {
 	return func(p *page) { p.allowControl = allow }
 }
 
 // WithActions is like WithControls, but covers only the action "run", and only the jobs of this
-// replica while its Scheduler runs. allow is never asked about another action. If both options are
-// given, either one can permit a run.
+// replica while its Scheduler runs. If both options are given, either one can permit a run.
 //
-// Deprecated: Use [WithControls], with a function that permits only the action "run". Check
-// the job there too, because WithControls also covers the jobs of other replicas.
+// Deprecated: Use [WithControls], and check both the action and the job.
 func WithActions(allow func(r *http.Request, action, job string) bool) PageOption {
 	return func(p *page) { p.allowRun = allow }
 }

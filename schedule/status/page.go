@@ -42,17 +42,18 @@ type page struct {
 	allowRun, allowControl func(r *http.Request, action, job string) bool
 }
 
-// Page returns a handler for a web page that shows which replica ran each tick, which ticks failed
-// or were missed, what runs next, and which nodes are not voting. The page covers the jobs of all
-// replicas, and is read-only unless WithControls or WithActions is given. Its links are relative,
-// so it works under any prefix:
+// Page returns a handler for a web page of the jobs, their ticks on all replicas, and the nodes. It
+// is read-only without [WithControls]. It works under any path and without JavaScript, and loads
+// nothing from other hosts. ?q=WORDS searches names and tags, and ?job=NAME shows one job. Times
+// are in the Scheduler's location.
 //
-//	mux.Handle("/jobs/", http.StripPrefix("/jobs", status.Page(s)))
+// If no majority of the nodes answers within 150 ms, the page says so and shows the last known
+// state. Open the page of the replica concerned for:
 //
-// More than 40 jobs are listed in pages, with those that need attention first. ?q=WORDS searches
-// all names and tags, and the page of one job is at ?job=NAME. Times are in the Scheduler's
-// location. If no majority of the nodes answers within 150 ms, the page says so and shows the last
-// known state. The page works without JavaScript, and loads nothing from other hosts.
+//   - its queue for slots, and its errors from the source;
+//   - failures of jobs that this replica lacks, of which the page checks only 64;
+//   - a hanging run of a job with WithHistory(0) or OverlapAllow;
+//   - a failure that the nodes have lost with their data. Only a manual run can repeat that work.
 func Page(s *schedule.Scheduler, opts ...PageOption) http.Handler {
 	replica, err := replicaOf(s)
 	p := &page{replica: replica}
