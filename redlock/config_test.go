@@ -189,34 +189,32 @@ func TestValidConfigs(t *testing.T) {
 	}
 }
 
+// The nodes are in memory, because a node that refuses connections causes warnings too.
 func TestRiskyConfigsLogAWarning(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
+		nodes    int
 		cfg      redlock.Config
 		wantMsgs []string // none: no warning
 	}{
-		"one node": {redlock.Config{Addrs: threeAddrs[:1]}, nil},
-		"two nodes": {redlock.Config{Addrs: threeAddrs[:2]},
-			[]string{"even number of nodes, 2", "than 1;"}},
-		"two nodes, hash tag": {redlock.Config{Addrs: threeAddrs[:2], Prefix: "{app}:"},
+		"one node":  {1, redlock.Config{}, nil},
+		"two nodes": {2, redlock.Config{}, []string{"even number of nodes, 2", "than 1;"}},
+		"two nodes, hash tag": {2, redlock.Config{Prefix: "{app}:"},
 			[]string{"even number", "A whole Redis Cluster is one node"}},
-		"three nodes": {redlock.Config{Addrs: threeAddrs}, nil},
-		"prefix with a CR": {redlock.Config{Addrs: threeAddrs, Prefix: "shop:\r"},
+		"three nodes": {3, redlock.Config{}, nil},
+		"prefix with a CR": {3, redlock.Config{Prefix: "shop:\r"},
 			[]string{"Prefix", "cannot be printed"}},
-		"four nodes": {redlock.Config{Addrs: append([]string{"127.0.0.1:4"},
-			threeAddrs...)}, []string{"even number of nodes, 4", "than 3;"}},
-		"no restart guard": {redlock.Config{Addrs: threeAddrs, DisableRestartGuard: true},
+		"four nodes": {4, redlock.Config{}, []string{"even number of nodes, 4", "than 3;"}},
+		"no restart guard": {3, redlock.Config{DisableRestartGuard: true},
 			[]string{"DisableRestartGuard"}},
-		"no guard, two nodes": {redlock.Config{Addrs: threeAddrs[:2], DisableRestartGuard: true},
+		"no guard, two nodes": {2, redlock.Config{DisableRestartGuard: true},
 			[]string{"DisableRestartGuard", "even"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var logs logBuffer
 			c.cfg.Logger = logs.logger()
-			if _, err := newClient(t, c.cfg); err != nil {
-				t.Fatal(err)
-			}
+			inBubble(t, c.nodes, func(f *fixture) { f.user(c.cfg) })
 			text := logs.String()
 			if got := strings.Count(text, "level=WARN"); (got == 0) != (len(c.wantMsgs) == 0) {
 				t.Errorf("%d warnings: %s", got, text)
