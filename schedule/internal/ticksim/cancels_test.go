@@ -1,11 +1,18 @@
 package ticksim
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
+	"sync"
+	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
@@ -83,8 +90,19 @@ func (c *checker) hasTokenFromAfterDataLoss(r *attempt, to time.Time) bool {
 		})
 }
 
-// checkCanceledRuns checks that each canceled run of a tick was committed before a call of Cancel
-// returned, and that no further attempt followed a Cancel.
+// recordClaimTimes records when a node first executed the claim of each owner token in e.
+func (c *checker) recordClaimTimes(e fakenode.Executed) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, arg := range e.Args {
+		if strings.HasPrefix(arg, "ql1:") && c.claimedAt[arg].IsZero() {
+			c.claimedAt[arg] = time.Now()
+		}
+	}
+}
+
+// checkCanceledRuns checks that each canceled run of a tick has a call of Cancel, and that no
+// further attempt followed a Cancel.
 func (c *checker) checkCanceledRuns(id tickID, h *tickLog) {
 	for _, log := range h.withRequests() {
 		for _, r := range log.runs {
@@ -92,7 +110,7 @@ func (c *checker) checkCanceledRuns(id tickID, h *tickLog) {
 				c.counts.canceled.Add(1)
 			}
 			if r.canceled && !c.mayBeCanceled(id.job, log, r.ended) {
-				c.failAround(id, r.ended, "was canceled without a Cancel")
+				c.failAround(id, r.ended, "was canceled without a Cancel (%v)", r)
 			}
 		}
 	}
@@ -107,10 +125,121 @@ func (c *checker) checkCanceledRuns(id tickID, h *tickLog) {
 	}
 }
 
-// mayBeCanceled reports whether a Cancel that was called before a time may have seen a commit of h.
+// mayBeCanceled reports whether a Cancel that was called before a time may cover a commit of h. The
+// time of the claim counts, not that of the commit, because the claim fixes the fencing token.
 func (c *checker) mayBeCanceled(job string, h *tickLog, before time.Time) bool {
-	return slices.ContainsFunc(c.actions[job], func(a *action) bool {
-		return a.op == opCancel && a.mayTakeEffect() && a.called.Before(before) &&
-			!a.returned.Before(h.firstCommit)
-	})
+	mayArriveLate := false
+	for _, a := range c.actions[job] {
+		if a.op != opCancel || !a.mayTakeEffect() || !a.called.Before(before) {
+			continue
+		}
+		for cm := range h.commits {
+			if !a.returned.Before(c.claimedAt[cm.owner]) {
+				return true
+			}
+			mayArriveLate = mayArriveLate || a.outcome == unknownOutcome &&
+				time.UnixMicro(int64(cm.token)).Before(a.returned.Add(maxNodeSkew))
+		}
+	}
+	if mayArriveLate {
+		c.counts.excuse(cancelHitLaterRun)
+	}
+	return mayArriveLate
+}
+
+// A cancelScene has an operator and one replica with a slow clock. A node has just restarted empty,
+// so a Cancel covers the tokens that this replica's clock gives in the next seconds.
+type cancelScene struct {
+	*operator
+	replica *process
+}
+
+// The checker must accept a canceled run if its claim raced with the Cancel, and only then.
+func TestCheckerKnowsWhichRunsACancelMayEnd(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		act       func(cancelScene)
+		violation bool
+	}{
+		"Cancel returns between claim and commit": {act: func(s cancelScene) {
+			s.afterFirst("claim", func() {
+				s.replica.freeze(100 * time.Millisecond)
+				s.background.Go(func() {
+					time.Sleep(10 * time.Millisecond) // until all nodes have the claim
+					s.call(opCancel, "job", time.Time{})
+				})
+			})
+			s.call(opTrigger, "job", time.Time{})
+		}},
+		"a failed Cancel arrives after the claim": {act: func(s cancelScene) {
+			s.afterFirst("ticks", func() { s.delayRequestsBriefly(30 * time.Second) })
+			s.call(opCancel, "job", time.Time{})
+			s.call(opTrigger, "job", time.Time{})
+		}},
+		"Cancel returns before the claim": {violation: true, act: func(s cancelScene) {
+			s.call(opCancel, "job", time.Time{})
+			s.call(opTrigger, "job", time.Time{})
+			unrecorded := s.newClient(&action{})
+			defer unrecorded.Close()
+			_ = schedule.Cancel(context.Background(), unrecorded, "job")
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var got counts
+			failure := seeded.Simulate(t, 1, func(trace *seeded.Trace) []string {
+				violations := runCancelScene(&got, trace, c.act)
+				if (len(violations) > 0) != c.violation || got.canceled.Load() != 1 {
+					return append(violations, fmt.Sprintf("got %d violations and %d canceled runs",
+						len(violations), got.canceled.Load()))
+				}
+				return nil
+			})
+			if failure != nil {
+				t.Errorf("want a violation: %v, and one canceled run\n%s", c.violation,
+					strings.Join(failure, "\n"))
+			}
+		})
+	}
+}
+
+// runCancelScene calls act in a new scene, and returns the violations.
+func runCancelScene(got *counts, trace *seeded.Trace, act func(cancelScene)) []string {
+	sc := &scenario{nodes: 3, maxDelay: time.Millisecond, faultFree: true, operated: true}
+	cl := &cluster{scenario: sc, counts: got, trace: trace, over: make(chan struct{})}
+	close(cl.over) // so that the operator's messages do not get lost
+	cl.checker = newChecker(cl)
+	cl.startNodes()
+	job := newJobConfig("job", 365*day, settings{attempts: 1, history: 20})
+	job.durations = []time.Duration{time.Hour}
+	p := newReplica(cl, 0, config{job}).current
+	p.clock.offset.Store(int64(-20 * time.Second))
+	time.Sleep(warmUp)
+	cl.nodes[0].RestartEmpty()
+	act(cancelScene{&operator{cl, sc.rand(operatorStream)}, p})
+	time.Sleep(time.Minute)
+	p.redeploy()
+	cl.background.Wait()
+	cl.checker.checkActions()
+	return cl.checker.errs
+}
+
+// afterFirst calls do once, when any node has executed a script.
+func (s cancelScene) afterFirst(script string, do func()) {
+	once := sync.OnceFunc(do)
+	for i, n := range s.nodes {
+		n.OnExecuted(func(e fakenode.Executed) {
+			if s.checker.onExecuted(i, e); e.Script == script {
+				once()
+			}
+		})
+	}
+}
+
+// delayRequestsBriefly delays the requests of the next few round trips by d.
+func (s cancelScene) delayRequestsBriefly(d time.Duration) {
+	for _, n := range s.nodes {
+		n.Faults().DelayRequests(fakenode.Fixed(d))
+		time.AfterFunc(10*s.maxDelay, func() { n.Faults().DelayRequests(nil) })
+	}
 }

@@ -42,6 +42,7 @@ type checker struct {
 	calls         int                         // the number of actions
 	dataLosses    []time.Time                 // when a node restarted empty
 	requestClaims map[lockRequest][]time.Time // when a process claimed a manual run or a rerun
+	claimedAt     map[string]time.Time        // by owner token; only if there is an operator
 }
 
 // A tokenID identifies a fencing token of a job.
@@ -125,7 +126,7 @@ func newChecker(cl *cluster) *checker {
 		samples: make(map[string][]sample), runs: make(map[string][]*attempt),
 		maxToken: make(map[string]uint64), startedBefore: make(map[tokenID]uint64),
 		actions: make(map[string][]*action), requestClaims: make(map[lockRequest][]time.Time),
-		droppedCommits: make(map[string][]fault)}
+		droppedCommits: make(map[string][]fault), claimedAt: make(map[string]time.Time)}
 }
 
 func (c *checker) addProcess(p *process) {
@@ -152,7 +153,9 @@ func (c *checker) onExecuted(i int, e fakenode.Executed) {
 	case e.Script == "acquire":
 		c.onAcquire(e)
 	case e.Script == "claim":
-		c.onClaim(e)
+		if c.onClaim(e); c.operated {
+			c.recordClaimTimes(e)
+		}
 	case e.Script == "result":
 		c.onResultWrite(i, e)
 	case e.Script == "commit" && e.Reply == "+":

@@ -35,7 +35,7 @@
 //   - A tick is recorded as paused only during a pause.
 //   - Each manual run and rerun has its own call, which did not return ErrNotStarted or a refusal.
 //   - The run that Trigger or Rerun returns starts, unless its replica fails.
-//   - Cancel ends the runs in progress and no later run, and no further attempt follows.
+//   - Cancel ends the runs in progress and none that is claimed later. No further attempt follows.
 //   - Fencing tokens grow across all kinds of runs.
 //   - Histories show the newest rerun of each tick, and the current pause.
 //

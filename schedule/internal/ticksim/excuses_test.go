@@ -79,6 +79,8 @@ var (
 		"Without permission for Pub/Sub, replicas take up to 10 s to see a request, a `Cancel`")
 	cancelMissed = newExcuse("Cancel missed a run of a fast clock, whose record a node lost",
 		"`Cancel` can miss a run whose record no answering node has kept")
+	cancelHitLaterRun = newExcuse("a failed Cancel arrived late, and ended a run of a slow clock",
+		"An error that says \"outcome unknown\" promises nothing.")
 	oldStatus = newExcuse("a history showed the status from before a rerun, after a restart",
 		"After a loss of data, the history can show a tick's old result")
 	rerunOmitted = newExcuse("a history omitted a rerun that never started",
