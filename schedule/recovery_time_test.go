@@ -115,6 +115,13 @@ func TestLostTickIsReportedSoon(t *testing.T) {
 }
 
 // One scan covers several ticks of a frequent job, so a run can start and die between two scans.
+// From the start of that run, the times add up to at most:
+//
+//	              next scan  then wait  two passes  one failed claim  total
+//	next attempt  11.5 s     8 s        0.5 s       -                 20 s
+//	lost report   34.5 s     15 s       0.5 s       0.5 s             50.5 s
+//
+// A claim fails if it meets that of a later tick. The attempt precedes the tick at 20 s.
 func TestRecoveryOfFrequentJobs(t *testing.T) {
 	t.Parallel()
 	for attempts, want := range map[int]time.Duration{
@@ -139,6 +146,30 @@ func TestRecoveryOfFrequentJobs(t *testing.T) {
 					}
 					return f.countReported() > 0
 				})
+			})
+		})
+	}
+}
+
+// The claim for a report or an attempt can fail, as it does when it meets that of a later tick.
+func TestFailedLateClaimIsRepeatedSoon(t *testing.T) {
+	t.Parallel()
+	for _, attempts := range []int{1, 2} {
+		t.Run(fmt.Sprint("attempts=", attempts), func(t *testing.T) {
+			withRequests(t, func(f *requestFixture) {
+				runner := f.replica("runner", hangs, WithAttempts(attempts))
+				f.sleepUntilTick(second)
+				f.replica("standby", succeeds, WithAttempts(attempts))
+				runner.crash()
+				claims := func() int { return f.nodes[0].Count("claim") }
+				before := claims()
+				f.refuse("claim", 0, 1, 2)
+				timeUntil(func() bool { return claims() > before })
+				f.refuse("claim")
+				recovered := func() bool { return len(f.missed.all())+len(f.started.all()) > 1 }
+				if took := timeUntil(recovered); took > second/2 {
+					f.Errorf("recovered %v after the failed claim, want at most 500ms", took)
+				}
 			})
 		})
 	}

@@ -21,6 +21,7 @@ type backlog struct {
 	suspects map[int64]time.Time // see scanState
 	running  int                 // open ticks whose run may hold the run lock
 	recheck  time.Time           // latest time of the next scan; zero if any will do
+	retry    time.Time           // likewise, if this scan fails to take a step
 }
 
 // actionable reports whether any tick can be closed or run now.
@@ -65,8 +66,12 @@ func (j *Job) classify(
 	return b
 }
 
-// follow requests a scan for the time at which the decision about an open tick may change.
+// follow requests a scan for the time at which the decision about an open tick may change. It
+// also notes how soon a step for the tick must be retried.
 func (b *backlog) follow(v *view, t pastTick, f facts, d decision) {
+	if t.Waited {
+		b.retry = earlierIfSet(b.retry, v.now.Add(minScanInterval))
+	}
 	if f.records == ledger.LateLost && f.running {
 		b.running++
 		b.recheckBy(v.now.Add(v.job.untilRunCheck(v.Snapshot, v.holder)))
@@ -80,15 +85,21 @@ func (b *backlog) follow(v *view, t pastTick, f facts, d decision) {
 		b.suspects[t.ID()] = v.now.Add(-f.stoppedFor)
 		if f.stoppedFor < d.delay {
 			b.recheckBy(v.now.Add(d.delay - f.stoppedFor))
+		} else { // the next pass at first, and then twice as late after each failure
+			b.retry = earlierIfSet(b.retry, v.now.Add(f.stoppedFor-d.delay))
 		}
 	}
 }
 
 // recheckBy requests a scan no later than the given time. It ignores the zero time.
-func (b *backlog) recheckBy(at time.Time) {
-	if b.recheck.IsZero() || !at.IsZero() && at.Before(b.recheck) {
-		b.recheck = at
+func (b *backlog) recheckBy(at time.Time) { b.recheck = earlierIfSet(b.recheck, at) }
+
+// earlierIfSet returns the earlier of two times, and ignores the zero time.
+func earlierIfSet(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
 	}
+	return a
 }
 
 // removeOpen removes ticks that have been closed from b.open.

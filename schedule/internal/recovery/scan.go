@@ -70,7 +70,9 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, readAt, now tim
 			b = j.resolveOne(ctx, b, ticks, now)
 		}
 		j.Host.EndClaim()
-		b.retryWaiting(now)
+		if b.actionable() { // usually because on-time claims held the claim lock
+			b.recheckBy(b.retry)
+		}
 	}
 	b.recheckBy(j.closeOverdueRuns(ctx, r, now))
 	for _, t := range b.missed { // the nodes may lose their data before the next try

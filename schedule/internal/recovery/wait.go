@@ -73,14 +73,6 @@ func (j *Job) isReplaced(history ledger.JobHistory, t pastTick) bool {
 		})
 }
 
-// retryWaiting requests an early scan if this one could not take the next step for a waiting tick,
-// usually because on-time claims held the claim lock.
-func (b *backlog) retryWaiting(now time.Time) {
-	if b.actionable() && slices.ContainsFunc(b.open, func(t pastTick) bool { return t.Waited }) {
-		b.recheckBy(now.Add(minScanInterval))
-	}
-}
-
 // mayHaveDelayed reports whether a tick may be waiting for the run of g, which has just ended.
 func (j *Job) mayHaveDelayed(g *claim.Grant) bool {
 	return j.policy.waitForRun && j.Scanner.config.Clock.Now().Add(minPassInterval).After(g.Next)

@@ -16,7 +16,8 @@ import (
 //	next attempt  10 s   0.5 s   MinAttemptDelay + youngestHeadStart  18.5 s
 //	lost report   20 s   3 s     lostDelay                            38 s
 //
-// Each of the two scans can also wait minPassInterval for its pass.
+// Each of the two scans can also wait minPassInterval for its pass. If the claim for the attempt or
+// the report fails, the next pass repeats it.
 const (
 	attemptWatchDelay, attemptWatchJitter = 10 * time.Second, 500 * time.Millisecond
 	lostWatchDelay, lostWatchJitter       = 20 * time.Second, 3 * time.Second
