@@ -20,6 +20,7 @@
 // without any is from a version that ignores pauses.
 //
 //	.w<cause>-<first>-<length>     why ticks were missed, only for display; see [CauseSpan]
+//	.o<status><error>              a rerun's [Origin], only for display
 //	.u                             the run holds no lock, but stores a result
 //	.k                             the job has a checkpoint
 //	.s<seconds>                    the tick's [Offset], even if it is 0; not with .k or .m

@@ -59,8 +59,9 @@ type TickStatus struct {
 
 	Offset Offset // from WithSpread, as recorded
 
-	Manual bool // a manual run; At is the time of the request
-	Rerun  bool // the status is that of a rerun
+	Manual bool   // a manual run; At is the time of the request
+	Rerun  bool   // the status is that of a rerun
+	Origin Origin // of a rerun
 
 	// For a run in progress whose function has failed; Err is then the last error.
 	FailedCalls int
@@ -88,6 +89,7 @@ type TickStatus struct {
 func (f *TickStatus) setOwner(owner string) {
 	f.Replica, f.Manual, f.Rerun = vote.Identity(owner), IsManual(owner), IsRerun(owner)
 	f.earlierVersion, f.hasCheckpoint = isFromEarlierVersion(owner), HasCheckpoint(owner)
+	f.Origin = originOf(owner)
 }
 
 // IsTick reports whether a record or a report shows that the job had a tick at a requested time.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"html"
 	"log/slog"
 	"maps"
@@ -486,5 +487,39 @@ func TestARerunStartsIfOnlyTheSlowestNodeHasTheTicksRecord(t *testing.T) {
 		f.nodes[2].Faults().DelayReplies(func() time.Duration { return time.Millisecond })
 		_, err := schedule.Rerun(f.Context(), a.client, "job", at)
 		must(f, err)
+	})
+}
+
+func TestAnIncidentCountsOnlyItsOwnReruns(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a, b := f.replica("web-1"), f.replica("web-2")
+		for i := range 7 {
+			a.add(fmt.Sprint("job-", i), "1 0 * * *", func(_ context.Context, t schedule.Tick) error {
+				if t.Rerun && (i > 0 || t.Attempt > 2) {
+					return nil
+				}
+				return errors.New([]string{"no disk", "no mail"}[i/4])
+			})
+		}
+		a.Start()
+		f.until("00:02:00")
+		const period = "&from=2000-01-01T00:01:00Z&to=2000-01-01T00:01:00Z"
+		address := func(err string) string {
+			return fmt.Sprintf("/?ticks=failed%s&error=%08x", period, crc32.ChecksumIEEE([]byte(err)))
+		}
+		send(f, a.controls(), "POST", address("no disk"), "do=rerun").is(303)
+		f.until("00:03:00")
+		for _, r := range []*replica{a, b} {
+			get(f, r.controls(), address("no disk")).says("Reruns: 1 failed, 3 succeeded.")
+			get(f, r.controls(), address("no mail")).says("3 jobs failed").lacks("Reruns", "job-0")
+		}
+		send(f, a.controls(), "POST", address("no mail"), "do=rerun").is(303)
+		send(f, a.controls(), "POST", "/?job=job-0", "do=rerun&at=2000-01-01T00:01:00Z").is(303)
+		f.until("00:04:00")
+		for _, r := range []*replica{a, b} {
+			get(f, r.controls(), address("no disk")).says("Reruns: 4 succeeded.")
+			get(f, r.controls(), address("no mail")).says("Reruns: 3 succeeded.")
+			get(f, r.controls(), "/?ticks=missed"+period).lacks("Reruns")
+		}
 	})
 }
