@@ -45,7 +45,7 @@ func TestFirstContactIsLoggedOncePerNode(t *testing.T) {
 		if met != 3 {
 			t.Errorf("%d handshake messages, want one for each of 3 nodes:\n%s", met, text)
 		}
-		if !strings.Contains(text, `why="new, restarted or flushed"`) {
+		if !strings.Contains(text, `why="first use of this prefix, or the node is new, restarted`) {
 			t.Errorf("nothing says why a node does not vote yet:\n%s", text)
 		}
 		if fresh := strings.Count(text, "then="+then); fresh != 1 {

@@ -34,6 +34,7 @@ type voteLog struct {
 	timer       *time.Timer // of the next check; nil until one is needed
 	newNodes    []newNode   // not logged yet, because other nodes may turn out to be new too
 	announced   vote.Set    // new nodes whose end of quarantine needs no line of its own
+	startsBy    time.Time   // when the last quarantine of a new node ends
 	outage
 }
 
@@ -49,6 +50,17 @@ func (v *voteLog) addNew(n newNode) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.newNodes = append(v.newNodes, n)
+	if n.votesAt.After(v.startsBy) {
+		v.startsBy = n.votesAt
+	}
+}
+
+// isStarting reports whether new nodes are in their first quarantine, and no node is failing or has
+// restarted. It allows for the report of a call that has failed at the very end of that quarantine.
+func (v *voteLog) isStarting(now time.Time) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.failed == 0 && now.Before(v.startsBy.Add(maxVoteCheckDelay))
 }
 
 // logNewNodes logs the new nodes once all nodes are known, or at a timed check. If the quorum waits
@@ -182,7 +194,8 @@ func (c *Client) checkVotes(reported, failed vote.Set) (change voteChange) {
 
 	// In-memory nodes are not polled, because that would keep a test's virtual time running.
 	outstanding := v.quarantined != 0 || !v.lostAt.IsZero()
-	poll := outstanding && c.engine.HasConnections() || !v.lostAt.IsZero() && !v.logged
+	poll := outstanding && c.engine.HasConnections() || !v.lostAt.IsZero() && !v.logged ||
+		len(v.newNodes) > 0
 	if poll && (next == 0 || next > maxVoteCheckDelay) {
 		next = maxVoteCheckDelay
 	}

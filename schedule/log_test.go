@@ -342,3 +342,32 @@ func TestLogCountsEachMissedTick(t *testing.T) {
 		}
 	})
 }
+
+func TestFirstStartLogsOneCalmLine(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		flush := func() {
+			for _, node := range f.nodes.Nodes() {
+				node.Stop()
+				node.StartEmpty()
+			}
+		}
+		flush()
+		r, log := f.loggingReplica("a", slog.LevelInfo)
+		r.job("often", everySecond(), 0)
+		r.job("rare", everyMinute(), 0)
+		r.Start()
+		time.Sleep(3 * time.Minute)
+		if lines := log.lines(""); len(lines) != 2 || log.lines("level=WARN") != nil ||
+			!strings.Contains(lines[0], "first use") || log.lines("first successful run") == nil {
+			f.Errorf("want one line that names the first use of the prefix:\n%s", log)
+		}
+		flush()
+		time.Sleep(time.Minute)
+		r.stop()
+		for _, want := range []string{"node restarted or lost its data", "tick not run on this"} {
+			if log.lines(want) == nil {
+				f.Errorf("want %q after a restart:\n%s", want, log)
+			}
+		}
+	})
+}

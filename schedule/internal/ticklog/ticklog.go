@@ -91,6 +91,11 @@ func (l *Log) NotRun(job string, at time.Time, err error) {
 	}
 }
 
+// BeforeStart logs a tick that did not run because new nodes do not vote yet. That is no failure.
+func (l *Log) BeforeStart(job string, at time.Time, err error) {
+	l.Debug("schedule: tick not run before new nodes vote", job, at, err)
+}
+
 // Failed is like NotRun, but always logs a warning.
 func (l *Log) Failed(job string, at time.Time, err error) { l.failed.add(job, at, at, 1, err) }
 
