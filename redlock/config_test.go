@@ -71,8 +71,8 @@ func TestInvalidConfigs(t *testing.T) {
 			[]string{"Addrs[0] and Addrs[1]"}},
 		"an IPv6 address twice": {redlock.Config{Addrs: []string{"[::1]:1", "[0:0::1]:1", "c:1"}},
 			[]string{"Addrs[0] and Addrs[1]"}},
-		"white space": {redlock.Config{Addrs: []string{"a:1", " b:1", "c:1 "}},
-			[]string{"Addrs[1]", "Addrs[2]", "white space"}},
+		"white space": {redlock.Config{Addrs: []string{"a:1", " a:1", " \r"}},
+			[]string{"Addrs[0] and Addrs[1]: the same", "Addrs[2]: address is empty"}},
 		"all durations": {redlock.Config{Addrs: threeAddrs, TTL: -1, MaxTTL: 1 << 62, NodeTimeout: -1,
 			RenewEvery: -5}, []string{"TTL -1ns", "MaxTTL 1281023h", "NodeTimeout -1ns", "RenewEvery -5ns"}},
 		"no address": {redlock.Config{Addrs: []string{"a:1", "", "c"}},
@@ -216,7 +216,9 @@ func TestRiskyConfigsLogAWarning(t *testing.T) {
 			c.cfg.Logger = logs.logger()
 			inBubble(t, c.nodes, func(f *fixture) { f.user(c.cfg) })
 			text := logs.String()
-			if got := strings.Count(text, "level=WARN"); (got == 0) != (len(c.wantMsgs) == 0) {
+			got := strings.Count(text, "level=WARN") - // the first connections may have failed by now
+				strings.Count(text, "node is failing") - strings.Count(text, "quorum lost")
+			if (got == 0) != (len(c.wantMsgs) == 0) {
 				t.Errorf("%d warnings: %s", got, text)
 			}
 			for _, want := range c.wantMsgs {
@@ -258,5 +260,21 @@ func TestPasswordsAreNeverShown(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), shown) {
 			t.Errorf("got %v, want the address without its password, %s", err, shown)
 		}
+	}
+}
+
+func TestWhiteSpaceAroundAddressesIsIgnored(t *testing.T) {
+	t.Parallel()
+	client, err := redlock.New(redlock.Config{
+		Addrs:   strings.Split("127.0.0.1:1 , redis://:pw@127.0.0.2:1,\t127.0.0.3:1\r\n", ","),
+		Joining: []string{" 127.0.0.3:1"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	err = client.Admit(t.Context(), "other:1") // the error lists the nodes; none is contacted
+	const want = `["127.0.0.1:1" "redis://127.0.0.2:1" "127.0.0.3:1"]`
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want the nodes %s", err, want)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
@@ -271,6 +272,9 @@ func explain(err error) error {
 		text = reply.Error() // without the context that this library added
 	}
 	code := redisnode.ErrorCode(text)
+	if errors.Is(err, syscall.EPIPE) { // the user's own client has discarded the server's reason
+		err = fmt.Errorf("closed the connection (if this persists, check its maxclients): %w", err)
+	}
 	for _, e := range explanations {
 		if e.code == code || strings.HasPrefix(text, e.code+" ") {
 			err = fmt.Errorf("%s: %w", e.meaning, err)

@@ -3,6 +3,7 @@ package redlock
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
@@ -37,7 +38,7 @@ func (cfg *Config) listedNodes() (nodes []listedNode) {
 // nodesNamed returns the nodes that have the given name or address.
 func nodesNamed(nodes []listedNode, name string) (found vote.Set) {
 	for i, node := range nodes {
-		if node.name == name {
+		if node.name == strings.TrimSpace(name) {
 			return 1 << i
 		}
 		if slices.ContainsFunc(node.addrs, func(a string) bool { return redisnode.SameAddr(a, name) }) {

@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -336,5 +339,27 @@ func TestRealScriptFlush(t *testing.T) {
 		if calls > 7 { // acquire, release, their batch forms, raise, admit, lists
 			t.Errorf("node %d was sent a script's text %d times", i, calls)
 		}
+	}
+}
+
+func TestRealServerAtMaxclients(t *testing.T) {
+	t.Parallel()
+	server := redisproc.ForTest(t, 1)[0]
+	holder, own := redis.NewClient(&redis.Options{Addr: server.Addr()}),
+		redis.NewClient(&redis.Options{Addr: server.Addr()})
+	defer holder.Close()
+	defer own.Close()
+	realclient.Must(t, holder.ConfigSet(t.Context(), "maxclients", "1").Err())
+	for _, cfg := range []redlock.Config{
+		{Addrs: []string{server.Addr()}}, {Redis: []redis.UniversalClient{own}},
+	} {
+		client := realclient.Connect(t, cfg)
+		realclient.Eventually(t, "the error names maxclients", func() error {
+			_, err := client.TryLock(t.Context(), "k")
+			if !errors.Is(err, redlock.ErrNoQuorum) || !strings.Contains(err.Error(), "maxclients") {
+				return fmt.Errorf("got %v", err)
+			}
+			return nil
+		})
 	}
 }

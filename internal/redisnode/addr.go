@@ -51,13 +51,17 @@ func CheckAddr(addr string) error {
 }
 
 // parseAddr returns the go-redis options for an address, and its display name without the password.
+// It ignores white space around the address, which strings.Split leaves in a list.
 func parseAddr(addr string) (*redis.Options, string, error) {
-	if addr == "" {
+	if addr = strings.TrimSpace(addr); addr == "" {
 		return nil, "", errors.New("address is empty: check for an unset variable or a trailing comma")
 	}
 	parts := splitAddr(addr)
 	options, problem := parts.parse(addr)
 	if problem != "" {
+		if urlInList.MatchString(addr) {
+			problem = problemList
+		}
 		name := redact(addr)
 		if problem == problemUnknownPort && parts.scheme == "" {
 			name = redactPort(name)
@@ -72,7 +76,7 @@ func AddrName(addr string) string { return safetext.Text(redact(addr)) }
 
 // redact removes every part of an address that could be a secret.
 func redact(addr string) string {
-	parts := splitAddr(addr)
+	parts := splitAddr(strings.TrimSpace(addr))
 	u, err := url.Parse(parts.scheme + parts.rest)
 	switch {
 	case parts.scheme == "" && hostPortProblem(parts.rest) == "":
@@ -94,11 +98,15 @@ func redact(addr string) string {
 // redactPort hides a port that contains letters. If the host was omitted, as in user:secret, the
 // apparent port is a password.
 func redactPort(hostPort string) string {
-	host, port, _ := strings.Cut(hostPort, ":")
-	if strings.HasPrefix(hostPort, "[") || !strings.ContainsFunc(port, isLetter) {
+	ipv6 := ""
+	if strings.HasPrefix(hostPort, "[") {
+		ipv6 = hostPort[:strings.IndexByte(hostPort, ']')+1]
+	}
+	host, port, _ := strings.Cut(hostPort[len(ipv6):], ":")
+	if !strings.ContainsFunc(port, isLetter) {
 		return hostPort
 	}
-	return host + ":..."
+	return ipv6 + host + ":..."
 }
 
 // addrParts is an address split into its parts. The address need not be valid.

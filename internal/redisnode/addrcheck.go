@@ -22,15 +22,18 @@ import (
 // Addresses come from environment variables and files, where most mistakes happen: a variable is
 // empty, holds something else, or was not expanded. An address is rejected if it cannot reach a
 // server, or would reach a different server than it appears to name. Any other address is used
-// unchanged, and AddrWarnings explains it if it may be surprising.
+// as it is, and AddrWarnings explains it if it may be surprising.
 
 // parse returns the go-redis options for the address, or a description of the problem.
 func (p *addrParts) parse(addr string) (options *redis.Options, problem string) {
 	switch {
+	case p.userWithoutScheme && strings.Contains(p.user, "://"):
+		before, _, _ := strings.Cut(p.user, "://")
+		return nil, cmp.Or(characterProblem(before), "it has text before the URL; remove that")
 	case p.userWithoutScheme:
 		return nil, "credentials must follow redis://, as in redis://user:password@host:6379"
 	case strings.ContainsFunc(p.rest, unicode.IsSpace):
-		return nil, "it contains white space"
+		return nil, "it contains white space; if it is a list, pass each address separately"
 	case p.scheme == "":
 		return &redis.Options{Network: "tcp", Addr: addr}, dialProblem(addr)
 	}
@@ -46,12 +49,19 @@ func (p *addrParts) parse(addr string) (options *redis.Options, problem string) 
 
 const (
 	problemKubernetes  = "it contains tcp://, like the variables that Kubernetes sets; use host:port"
+	problemList        = "it is a list; pass each address separately"
 	problemSocket      = "write a Unix socket as unix:///path"
 	problemIPv6        = "an IPv6 address needs brackets, as in [::1]:6379"
 	problemVariable    = "it contains an unexpanded variable"
 	problemUnknownPort = "the port is neither a number from 1 to 65535 nor a known service;" +
 		" write host:port, as in host:6379"
 )
+
+// separators are the characters that lists of addresses use, apart from white space.
+const separators = ",;|"
+
+// urlInList matches a URL after another address. Its @ makes all before it look like credentials.
+var urlInList = regexp.MustCompile(`(?i)[\w\]/][\s,;|]+(rediss?|unix)://`)
 
 // dialProblem is like hostPortProblem, but also rejects a service name unknown to this machine.
 func dialProblem(hostPort string) string {
@@ -74,8 +84,10 @@ func characterProblem(hostPort string) string {
 		return "it has quotes; remove them"
 	case strings.ContainsAny(hostPort, "${}<>"):
 		return problemVariable
-	case strings.ContainsAny(hostPort, ",;|"):
-		return "it is a list; pass each address separately"
+	case strings.ContainsAny(strings.Trim(hostPort, separators), separators):
+		return problemList
+	case strings.ContainsAny(hostPort, separators):
+		return fmt.Sprintf("remove the stray %q", hostPort[strings.IndexAny(hostPort, separators)])
 	}
 	return invalidCharacter("an address", hostPort, unicode.IsPrint)
 }
@@ -229,6 +241,7 @@ var (
 
 // AddrWarnings explains a valid address whose meaning may not be the intended one.
 func AddrWarnings(addr string) (warnings []string) {
+	addr = strings.TrimSpace(addr)
 	parts := splitAddr(addr)
 	options, problem := parts.parse(addr)
 	if problem != "" {

@@ -1,6 +1,7 @@
 package redisnode
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -171,6 +172,25 @@ func handshakeError(err error) error {
 // closedByPeer reports whether err means that the other side closed the connection.
 func closedByPeer(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+// refusals are the replies with which a server closes a connection that it has just accepted.
+// go-redis takes them for a server without HELLO, and reports only its next command's failure.
+var refusals = map[string]error{
+	"-ERR max number of clients": errors.New("max number of clients reached:" +
+		" close unused connections to the server, or raise its maxclients"),
+	"-DENIED ": errors.New("the server is in protected mode:" +
+		" give it a password, or connect from its own machine"),
+}
+
+// refusalIn returns an error if the first data on a connection is one of the refusals.
+func refusalIn(data []byte) error {
+	for reply, err := range refusals {
+		if bytes.HasPrefix(data, []byte(reply)) {
+			return err
+		}
+	}
+	return nil
 }
 
 // firstReadError returns the error for a connection that ended before any data arrived.

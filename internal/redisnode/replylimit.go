@@ -134,6 +134,11 @@ func (c *boundedConn) Read(p []byte) (int, error) {
 		c.err = &schemeError{symptom: "answered with TLS", advice: adviceTLS}
 		return 0, c.err
 	}
+	if !c.received {
+		if c.err = refusalIn(p[:n]); c.err != nil {
+			return 0, c.err
+		}
+	}
 	if c.err = c.reply.consume(p[:n]); c.err != nil {
 		return 0, c.err
 	}
