@@ -174,13 +174,24 @@ func (tab crontab) warnings(p *pattern) (all []string) {
 		for part := range strings.SplitSeq(text, ",") {
 			if step := stepOf(part); step > count {
 				all = append(all, fmt.Sprintf("%.40s in a crontab is not an interval of %d: there are %d %s,"+
-					" so only the first matches; use @every, as in @every 90m",
-					part, step, count, cronFields[i].plural))
+					" so only the first matches; %s",
+					part, step, count, cronFields[i].plural, longStepAdvice(fields, i, step)))
 				break
 			}
 		}
 	}
 	return all
+}
+
+// longStepAdvice says what to write for a step that is longer than field i.
+func longStepAdvice(fields []string, i, step int) string {
+	switch {
+	case i > dayField, strings.ContainsAny(fields[i], ",-"), !isMeantAsInterval(fields, i):
+		return "list the values, or write a smaller step"
+	case i == dayField:
+		return fmt.Sprintf("write @every %dh", 24*step)
+	}
+	return fmt.Sprintf("write @every %d%c", step, cronFields[i].name[0])
 }
 
 // stepOf returns n for a part of a field that ends in "/n", and otherwise 1.

@@ -2,6 +2,7 @@ package spec
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -98,6 +99,31 @@ func TestDaysThatDependOnTheMonth(t *testing.T) {
 		}
 		if strings.Join(got, " ") != want {
 			t.Errorf("%q: got %v, %v; want %s", days, got, err, want)
+		}
+	}
+}
+
+func TestAdviceFitsTheCrontab(t *testing.T) {
+	t.Parallel()
+	const inBerlin = `write "CRON_TZ=Europe/Berlin 0 9 * * *"`
+	for text, want := range map[string]string{
+		"cron_tz=Europe/Berlin 0 9 * * *":   inBerlin,
+		"tz=Europe/Berlin 0 9 * * *":        inBerlin,
+		"CRON_TZ = Europe/Berlin 0 9 * * *": inBerlin,
+		"TZ= Europe/Berlin 0 9 * * *":       inBerlin,
+		"0 9 * * * CRON_TZ=Europe/Berlin":   inBerlin,
+		"0 9 * * * Europe/Berlin":           inBerlin,
+		"@daily UTC":                        `write "CRON_TZ=UTC @daily"`,
+		"0 */36 * * *":                      "write @every 36h",
+		"*/120 * * * *":                     "write @every 120m",
+		"*/90 * * * * *":                    "write @every 90s",
+		"0 0 */45 * *":                      "write @every 1080h",
+		"*/90 9-17 * * MON":                 "write a smaller step",
+		"0 0 1 */18 *":                      "write a smaller step",
+	} {
+		_, warnings, err := normalizeCrontab(text, true)
+		if got := fmt.Sprint(warnings, err); !strings.Contains(got, want) {
+			t.Errorf("%q: got %s, want %s", text, got, want)
 		}
 	}
 }

@@ -24,6 +24,9 @@ var (
 	emptyItem = regexp.MustCompile(`(^|[\s,]),|,($|\s)`)
 	// openRange matches a range that begins with *. gocron ignores its end.
 	openRange = regexp.MustCompile(`[*?]-\S*`)
+	// looseZone matches a time zone after any usual key, or alone. One of the groups is its name.
+	looseZone = regexp.MustCompile(`(?i)\b(?:cron[_-]?)?(?:tz|timezone) ?[=:] ?(\S+)|\b(UTC|GMT|` +
+		`(?:Africa|America|Asia|Atlantic|Australia|Europe|Indian|Pacific|Etc|US)/\S+)(?: |$)`)
 )
 
 // repairs lists mistakes that can be removed from the text of a crontab.
@@ -35,6 +38,7 @@ var repairs = []struct {
 	{"a crontab has no quotes", withoutQuotes},
 	{"a crontab cannot have a comment", replacer(`\s+#($|\D.*)`, "")},
 	{"a crontab has no command", replacer(`\s+[.~]?/[A-Za-z].*`, "")},
+	{"a time zone comes first, as CRON_TZ= and its name", moveZone},
 	{"a space ends a field", joinFields},
 }
 
@@ -42,6 +46,15 @@ var repairs = []struct {
 func replacer(mistake, replacement string) func(string) string {
 	re := regexp.MustCompile(mistake)
 	return func(text string) string { return re.ReplaceAllString(text, replacement) }
+}
+
+// moveZone rewrites a time zone that has another key than gocron's, or is in another place.
+func moveZone(text string) string {
+	m := looseZone.FindStringSubmatch(text)
+	if m == nil || parseCrontab(text).zone != "" {
+		return text
+	}
+	return "CRON_TZ=" + m[1] + m[2] + " " + strings.Replace(text, m[0], "", 1)
 }
 
 // toASCII undoes what word processors, web pages and East Asian keyboards do to a crontab.
