@@ -38,7 +38,8 @@ func Health(s *schedule.Scheduler) http.Handler {
 // restart would not bring the nodes or the database back, and one misconfigured client must not
 // take all replicas out of service.
 func (r *replica) health(needs []string) (code int, line string) {
-	if slices.ContainsFunc(needs, func(need string) bool { return need != "quorum" }) {
+	isUnknown := func(need string) bool { return !strings.EqualFold(need, "quorum") }
+	if slices.ContainsFunc(needs, isUnknown) {
 		return http.StatusBadRequest, "status: need: use need=quorum, or omit the parameter"
 	}
 	if why := r.inactiveReason(); why != "" {

@@ -232,3 +232,13 @@ func TestAFailureThatOneNodeHasKeptCanBeRerun(t *testing.T) {
 		send(f, a.controls(), "POST", "/?job=sync", "do=rerun&at=2000-01-01T00:01:00Z").is(303)
 	})
 }
+
+func TestAnIncidentAcceptsTheSpellingsOfTheCommand(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		page := f.sourceOutage().a.controls()
+		for _, query := range []string{"ticks=MISSED&from=2000-01-01&to=2000-01-01",
+			"ticks=missed&from=1d&to=00:03"} {
+			get(f, page, "/?"+query).says("10 jobs missed 20 ticks")
+		}
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"strconv"
+	"strings"
 )
 
 // pageSize is how many jobs a page lists. It keeps the page below 300 KB if each row has maxSlots
@@ -25,8 +26,8 @@ type listState struct {
 // parseListState reads the parameters view, q and page. An invalid page number selects the first.
 func parseListState(query url.Values) listState {
 	page, _ := strconv.Atoi(query.Get("page")) // the largest int if the number is too large
-	return listState{day: query.Get("view") == "day", query: truncate(query.Get("q")),
-		number: max(page, 1)}
+	return listState{day: strings.EqualFold(query.Get("view"), "day"),
+		query: truncate(query.Get("q")), number: max(page, 1)}
 }
 
 // listURL returns the address of the list in this state.

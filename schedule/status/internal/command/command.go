@@ -44,7 +44,7 @@ type Command struct {
 
 // Parse reads a command from a form, or from the query of a confirmation page.
 func Parse(job string, form url.Values) (Command, error) {
-	c := Command{Action: form.Get("do"), Job: job, Reason: form.Get("reason")}
+	c := Command{Action: strings.ToLower(form.Get("do")), Job: job, Reason: form.Get("reason")}
 	if c.Key = form.Get("key"); len(c.Key) > maxKeySize {
 		return c, errors.New("key: use at most 64 bytes")
 	}
