@@ -64,7 +64,6 @@ type record struct {
 	Page  string `json:"p,omitempty"` // for "page": the address of the status page
 
 	Request string `json:"r,omitempty"` // "manual run" or "rerun"; empty for a tick on schedule
-	Overlap bool   `json:"o,omitempty"` // for "no": this replica recorded the tick as skipped
 }
 
 // A recorder writes records, one line and one write each.
@@ -242,8 +241,7 @@ func observe(d *recorder) *schedule.Observer {
 		},
 		Skipped: func(e schedule.TickEvent) {
 			d.write(record{Kind: "no", Job: e.Tick.Job, At: e.Tick.At.UnixMilli(),
-				Why: reason(e.Err), Text: e.Err.Error(), Request: requestOf(e.Tick),
-				Overlap: errors.Is(e.Err, schedule.ErrTickOverlap)})
+				Why: reason(e.Err), Text: e.Err.Error(), Request: requestOf(e.Tick)})
 		},
 	}
 }
@@ -253,7 +251,7 @@ func reason(err error) string {
 	switch {
 	case errors.Is(err, schedule.ErrTickPaused):
 		return "paused"
-	case errors.Is(err, schedule.ErrTickTaken) && strings.Contains(err.Error(), "skipped"):
+	case errors.Is(err, schedule.ErrTickOverlap):
 		return "skipped"
 	case errors.Is(err, schedule.ErrTickTaken):
 		return "taken"

@@ -100,7 +100,7 @@ func (v *view) tickLine(e entry) string {
 	case e.Kind == "won":
 		return tick + fmt.Sprintf("runs on %-9s %d/%d votes, %s", e.replica, e.Votes,
 			len(v.cluster.addrs), cmp.Or(e.Request, fmt.Sprintf("%d ms late", e.Late/1000)))
-	case e.Overlap && e.Request == "":
+	case e.Why == "skipped" && e.Request == "":
 		return tick + "skipped: an earlier run still has the lock"
 	}
 	return ""
