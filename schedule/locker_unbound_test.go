@@ -112,3 +112,41 @@ func TestUnboundLockerReportsSkippedTicks(t *testing.T) {
 		}
 	})
 }
+
+func TestUnboundLockerWarnsOfReplicasThatFireApart(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		when gocron.JobDefinition
+		want int
+	}{
+		"a DurationJob":          {gocron.DurationJob(time.Minute), 1},
+		"a crontab and a RunNow": {gocron.CronJob("* * * * *", false), 0},
+	} {
+		inElection(t, name, func(e *election) {
+			var logs [2]logBuffer
+			var job gocron.Job
+			for i := range logs {
+				logger := slog.New(slog.NewTextHandler(&logs[i], nil))
+				client, err := e.nodes.Client(redlock.Config{Logger: logger})
+				e.ok(err)
+				locker, err := NewLocker(client)
+				e.ok(err)
+				s, err := gocron.NewScheduler(gocron.WithDistributedLocker(locker))
+				e.ok(err)
+				job, err = s.NewJob(c.when, gocron.NewTask(func() {}), gocron.WithName("job"))
+				e.ok(err)
+				s.Start()
+				defer s.Shutdown()
+				time.Sleep(17 * time.Second)
+			}
+			time.Sleep(5 * time.Minute)
+			e.ok(job.RunNow())
+			time.Sleep(5 * time.Minute)
+			for i := range logs {
+				if got := logs[i].lines("Locker.Bind"); len(got) != c.want {
+					e.Errorf("replica %d logged %q, want %d such warnings", i, got, c.want)
+				}
+			}
+		})
+	}
+}
