@@ -82,10 +82,12 @@ func ExampleElector() {
 	elector, err := schedule.NewElector(client, "billing",
 		schedule.WithGuard(50*time.Millisecond)) // less than the time between two ticks
 	panicOnError(err)
-	defer elector.Close()
 	s, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
 	panicOnError(err)
-	defer func() { _ = s.Shutdown() }()
+	defer func() {
+		_ = elector.Close() // first, so that another replica leads while the last runs finish
+		_ = s.Shutdown()
+	}()
 
 	ran, done := context.WithCancel(context.Background())
 	defer done()

@@ -28,7 +28,6 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer elector.Close() // hands over to another replica at once
 	scheduler, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
 	if err != nil {
 		log.Fatal(err)
@@ -44,6 +43,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	<-ctx.Done()
+	_ = elector.Close() // first, so that another replica leads while the last runs finish
 	if err := scheduler.Shutdown(); err != nil {
 		log.Print(err)
 	}

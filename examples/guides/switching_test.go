@@ -45,7 +45,7 @@ func startWay(t *testing.T, way string, client *redlock.Client, task func()) (st
 		stop = func() error { return s.Shutdown() }
 	} else {
 		s, elector, err = withElector(client)
-		stop = func() error { return errors.Join(s.Shutdown(), elector.Close()) }
+		stop = func() error { return errors.Join(elector.Close(), s.Shutdown()) }
 	}
 	check(t, err)
 	_, err = s.NewJob(when, gocron.NewTask(task), gocron.WithName("job"))
@@ -124,5 +124,5 @@ func withElector(client *redlock.Client) (gocron.Scheduler, *schedule.Elector, e
 		return nil, nil, err
 	}
 	scheduler, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
-	return scheduler, elector, err // close the elector after the scheduler's Shutdown
+	return scheduler, elector, err // close the elector before the scheduler's Shutdown
 }

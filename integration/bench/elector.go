@@ -140,7 +140,7 @@ func (s *electorService) addReplica(
 	if err != nil {
 		return nil, errors.Join(err, client.Close())
 	}
-	stop = func() error { return errors.Join(scheduler.Shutdown(), elector.Close(), client.Close()) }
+	stop = func() error { return errors.Join(elector.Close(), scheduler.Shutdown(), client.Close()) }
 	when := gocron.CronJob(fleetCase{period: electorPeriod}.crontab(s.first, 0), true)
 	if _, err := scheduler.NewJob(when, gocron.NewTask(func() { s.record(rdb) })); err != nil {
 		return nil, errors.Join(err, stop())
