@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,19 +14,25 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/takeover"
 )
 
-// WithTakeover lets a tick start up to limit late, if it is due while no leader can run it. On a
-// standby, IsLeader then waits until the leader has started a job, which usually takes milliseconds.
-// It returns nil if this replica becomes the leader first, and can prove that no other replica has
-// started anything since the tick was due. In doubt the tick does not run, and a warning names its
-// time. Standbys also warn if the leader runs no jobs.
+// WithTakeover lets a crontab's tick start up to limit late, if it is due while no leader can run
+// it. On a standby, IsLeader then waits until the leader has started a job, which usually takes
+// milliseconds. It returns nil if this replica becomes the leader first, and can prove that no
+// other replica has started anything since the tick was due. Only calls in the first 250 ms of a
+// second wait, because crontabs and times of day are due on whole seconds.
 //
-// limit must be at least 1 ms. To cover a crash, it must exceed WithLeaseTTL. To cover a restart of
-// Redis, it must exceed the downtime plus Config.MaxTTL. 30 s suits the defaults.
+// limit must be at least 1 ms. To cover a crash, it must exceed WithLeaseTTL. 30 s suits the
+// defaults. Use the option on all replicas, with one gocron scheduler for each Elector. It has no
+// effect through AsLocker. These ticks are not taken over:
 //
-// Use it on all replicas, for crontabs and times of day, with one gocron scheduler for each Elector.
-// gocron drops a job's further ticks while one waits. A run that was queued or in progress on a
-// failed leader is not repeated. If a job is due more than twice a second, lower WithGuard to half
-// of its interval. A standby takes over no tick through AsLocker.
+//   - A tick that was queued or in progress on the failed leader.
+//   - A tick that is due while Redis restarts, unless Redis is back before the lease expires, and
+//     limit exceeds the downtime plus Config.MaxTTL.
+//   - On a server that may evict keys, the first tick of all, and a tick a month after the last.
+//
+// While a call waits, gocron drops the job's further ticks, or queues them under LimitModeWait. If
+// Update ends such a wait, gocron may also skip the job's next tick on that replica, in silence.
+// With a healthy leader, only a DurationJob or WithStartImmediately waits long enough to make that
+// likely.
 func WithTakeover(limit time.Duration) ElectorOption {
 	return func(e *Elector) { e.waits = &tickWaits{elector: e, limit: limit} }
 }
@@ -33,9 +40,9 @@ func WithTakeover(limit time.Duration) ElectorOption {
 const (
 	// confirmRetryDelay is the pause of a leader whose nodes have not confirmed a tick.
 	confirmRetryDelay = 250 * time.Millisecond
-	// The pause between two reads of the marks grows with the wait, within these bounds. After the
-	// shortest pause, a healthy leader has usually stored its mark.
-	minReadDelay, maxReadDelay = 10 * time.Millisecond, time.Second
+	// minReadDelay is the first pause before a standby reads the marks. A healthy leader has usually
+	// stored its mark by then.
+	minReadDelay = 10 * time.Millisecond
 )
 
 var (
@@ -48,10 +55,10 @@ var (
 type tickWaits struct {
 	elector *Elector
 	limit   time.Duration
-	wake    chan struct{} // makes watch take a step
-	workers sync.WaitGroup
+	wake    chan struct{}  // makes watch read the marks
+	workers sync.WaitGroup // includes the calls in progress
 
-	mu      sync.Mutex // guards the fields below; take it with lock
+	mu      sync.Mutex // guards the fields below; use lock and unlock
 	tracker *takeover.Tracker
 	stepped chan struct{} // closed and replaced after each step of watch
 	closed  bool
@@ -67,7 +74,7 @@ func (w *tickWaits) start(ctx context.Context) {
 	w.workers.Go(func() {
 		for e.sleep(ctx, heartbeat) {
 			w.lock()
-			w.mu.Unlock()
+			w.unlock()
 		}
 	})
 }
@@ -84,6 +91,19 @@ func (w *tickWaits) lock() *term {
 	return t
 }
 
+// unlock unlocks w.mu, and then logs the tracker's warnings.
+func (w *tickWaits) unlock() {
+	reports := w.tracker.Reports()
+	w.mu.Unlock()
+	for _, r := range reports {
+		log := w.elector.tickLog.Doubtful
+		if r.Started {
+			log = w.elector.tickLog.Late
+		}
+		log(time.Unix(0, int64(r.Since)), time.Unix(0, int64(r.Until)), r.Reason)
+	}
+}
+
 // notify makes watch take a step soon.
 func (w *tickWaits) notify() {
 	select {
@@ -95,100 +115,96 @@ func (w *tickWaits) notify() {
 // release must be called between the end of a term and the release of its lease.
 func (w *tickWaits) release() {
 	w.lock()
-	defer w.mu.Unlock()
+	defer w.unlock()
 	w.tracker.Release()
 }
 
+// yields reports whether the Elector should leave a lease that it has won to the previous leader.
+func (w *tickWaits) yields(lock *redlock.Lock) bool {
+	_, _, hasPredecessor := w.elector.access.Predecessor(lock)
+	w.lock()
+	defer w.unlock()
+	return w.tracker.YieldsLease() && hasPredecessor
+}
+
 // mayRun answers a call of IsLeader that began at the given time.
-func (w *tickWaits) mayRun(ctx context.Context, job string, asked clock.Reading) error {
-	call := w.begin(ctx, job, asked)
+func (w *tickWaits) mayRun(ctx context.Context, asked clock.Reading) error {
+	call := w.begin(ctx, asked)
 	if call == nil {
 		return w.elector.newError(redlock.ErrClosed, quorum.Confirmation{})
 	}
-	err := w.await(ctx, call, asked)
-	w.lock()
-	defer w.mu.Unlock()
-	if err == nil {
-		w.tracker.Started(call)
-	} else {
-		w.tracker.Refused(call, err, ctx.Err() != nil)
+	defer w.workers.Done()
+	verdict, err := w.await(ctx, call)
+	if verdict == takeover.Usual || err == nil {
+		w.elector.logAnswer("", asked, err)
 	}
-	w.notify()
+	t := w.elector.currentTerm()
+	if verdict == takeover.Marked && call.Suspect() && t != nil && !t.used.Load() {
+		_ = w.elector.Resign(ctx) // the term ends even if the nodes do not confirm the release
+	}
+	w.lock()
+	defer w.unlock()
+	w.tracker.End(call, verdict, err)
 	return err
 }
 
 // begin returns a new call, or nil after Close. Only the context identifies a job of gocron.
-func (w *tickWaits) begin(ctx context.Context, job string, asked clock.Reading) *takeover.Call {
-	t := w.lock()
-	defer w.mu.Unlock()
+func (w *tickWaits) begin(ctx context.Context, asked clock.Reading) *takeover.Call {
+	w.lock()
+	defer w.unlock()
 	if w.closed {
 		return nil
 	}
+	w.workers.Add(1)
 	w.tracker.AwaitNewNodes(w.elector.first.electedBy())
-	call, isNew := w.tracker.Begin(ctx.Done(), job, asked)
+	call, isNew := w.tracker.Begin(ctx.Done(), asked)
 	if isNew {
 		context.AfterFunc(ctx, func() {
 			w.lock()
-			defer w.mu.Unlock()
+			defer w.unlock()
 			w.tracker.Forget(ctx.Done())
 		})
-	}
-	if t == nil {
-		if job != "" {
-			call.Backdate(0) // see AsLocker
-		}
-		w.notify()
 	}
 	return call
 }
 
 // await blocks until the call has its answer.
-func (w *tickWaits) await(ctx context.Context, call *takeover.Call, asked clock.Reading) error {
+func (w *tickWaits) await(ctx context.Context, call *takeover.Call) (takeover.Verdict, error) {
+	e := w.elector
 	var failure error // of the last confirmation
-	for {
+	for first := true; ; first = false {
 		t := w.lock()
-		verdict, role := w.tracker.Check(call)
-		pause, stepped, closed := w.tracker.Remaining(call), w.stepped, w.closed
-		if verdict == takeover.Run {
-			t.used.Store(true) // before w.mu is unlocked, so that the term is not passed on
+		verdict, pause := w.tracker.Check(call), w.tracker.Remaining(call)
+		stepped, closed := w.stepped, w.closed
+		w.unlock()
+		if !closed && (verdict == takeover.Usual || verdict == takeover.Run) {
+			failure = e.confirm(ctx, t, call.Mark())
+			if errors.Is(failure, errWithinGuard) {
+				return takeover.Usual, failure
+			}
+			w.lock()
+			verdict, pause = w.tracker.Confirmed(call, verdict, failure == nil), confirmRetryDelay
+			w.unlock()
 		}
-		w.mu.Unlock()
-		// The limit does not apply to what a leader would also do without WithTakeover.
-		usual := verdict == takeover.Run && role == takeover.Established && failure == nil
 		switch {
 		case closed:
-			return w.elector.newError(redlock.ErrClosed, quorum.Confirmation{})
-		case verdict == takeover.Refuse:
-			return w.unprovenError()
-		case pause <= 0 && !usual:
-			return w.lateError(failure)
-		case verdict == takeover.Run:
-			failure = w.elector.confirm(ctx, t, asked)
-			if failure == nil && call.SetBack() > 0 { // the mark must not be older than the tick
-				failure = w.elector.confirm(ctx, t, asked.Add(call.SetBack()))
-			}
-			if failure == nil && !usual && w.expired(call) {
-				return w.lateError(nil)
-			}
-			if failure == nil || errors.Is(failure, errWithinGuard) {
-				return failure
-			}
-			pause = min(pause, confirmRetryDelay)
+			return takeover.Canceled, e.newError(redlock.ErrClosed, quorum.Confirmation{})
+		case verdict == takeover.Marked, verdict == takeover.Lost:
+			return verdict, w.unprovenError()
+		case verdict == takeover.Expired:
+			return verdict, fmt.Errorf("%w (%w)", cmp.Or(failure, e.standbyError()), errTooLate)
+		case verdict != takeover.Wait:
+			return verdict, failure
+		case first:
+			w.notify()
 		}
 		select {
 		case <-stepped:
-		case <-time.After(clock.TimerDelay(pause)):
+		case <-time.After(max(pause, time.Millisecond)):
 		case <-ctx.Done():
-			return w.elector.newError(redlock.ErrNoQuorum, quorum.Confirmation{Err: ctx.Err()})
+			return takeover.Canceled, e.newError(redlock.ErrNoQuorum, quorum.Confirmation{Err: ctx.Err()})
 		}
 	}
-}
-
-// expired reports whether the call has reached the limit.
-func (w *tickWaits) expired(call *takeover.Call) bool {
-	w.lock()
-	defer w.mu.Unlock()
-	return w.tracker.Remaining(call) <= 0
 }
 
 // unprovenError returns the error of a refused call. It names the leader, if that is known.
@@ -200,74 +216,54 @@ func (w *tickWaits) unprovenError() error {
 	return fmt.Errorf("%w (%w)", err, errUnproven)
 }
 
-// lateError returns the error of a call that has reached the limit. failure may be nil.
-func (w *tickWaits) lateError(failure error) error {
-	if failure == nil {
-		failure = w.elector.standbyError()
-	}
-	return fmt.Errorf("%w (%w)", failure, errTooLate)
-}
-
 // watch reads the marks for all calls together, until ctx ends or the client is closed.
+//
+// Its pauses grow to half of the guard. A refusal, and the doubt about the calls that follow it,
+// thus end within the guard of the mark, in which a new leader would start nothing anyway.
 func (w *tickWaits) watch(ctx context.Context) {
+	e := w.elector
 	var notified time.Time
 	var again <-chan time.Time
-	for {
+	for needed, closed := false, false; !closed; {
+		if again = nil; needed {
+			again = time.After(max(min(time.Since(notified), e.guard/2), minReadDelay))
+		}
 		select {
 		case <-w.wake:
-			notified = time.Now()
+			if notified = time.Now(); e.currentTerm() == nil {
+				e.sleep(ctx, minReadDelay)
+			}
 		case <-again:
 		case <-ctx.Done():
-		case <-w.elector.access.Done:
+		case <-e.access.Done:
 		}
-		if !w.elector.sleep(ctx, minReadDelay) {
-			w.step(ctx, true)
-			return
-		}
-		if again = nil; w.step(ctx, false) {
-			again = time.After(min(time.Since(notified), maxReadDelay))
-		}
+		needed, closed = w.step(ctx)
 	}
 }
 
-// step reads the marks if needed, wakes the calls and logs. It reports whether to take another.
-func (w *tickWaits) step(ctx context.Context, final bool) (again bool) {
-	e, t := w.elector, w.lock()
-	if term, needed := w.tracker.NeedsRead(); needed && !final {
-		w.mu.Unlock()
-		seen := w.read(ctx)
-		if t = w.lock(); ctx.Err() == nil {
+// step reads the marks if they are needed, and wakes the calls.
+func (w *tickWaits) step(ctx context.Context) (again, closed bool) {
+	e := w.elector
+	w.lock()
+	defer w.unlock()
+	if term, needed := w.tracker.NeedsRead(); needed {
+		w.unlock()
+		var seen []takeover.Node
+		for _, last := range e.access.Engine.LastTicks(ctx, e.lease) {
+			seen = append(seen, takeover.Node(last))
+		}
+		if w.lock(); ctx.Err() == nil {
 			w.tracker.Learn(seen, term)
 		}
 	}
-	reports := w.tracker.Audit(final)
-	pass := t != nil && !t.used.Load() && w.tracker.Pass()
-	again = w.tracker.Busy()
+	select {
+	case <-e.access.Done:
+		w.closed = true
+	default:
+		w.closed = ctx.Err() != nil
+	}
 	close(w.stepped)
-	w.stepped, w.closed = make(chan struct{}), final
-	w.mu.Unlock()
-
-	for _, r := range reports {
-		log := e.tickLog.Doubtful
-		if r.Started {
-			log = e.tickLog.Late
-		}
-		log(r.Job, time.Unix(0, int64(r.Since)), time.Unix(0, int64(r.Until)), r.Reason)
-	}
-	if pass {
-		_ = e.Resign(ctx) // the term ends even if the nodes do not confirm the release
-	}
-	return again
-}
-
-// read returns what the nodes have stored, or nothing if a freeze has distorted the clocks' offsets.
-func (w *tickWaits) read(ctx context.Context) (seen []takeover.Node) {
-	e, began := w.elector, time.Now()
-	for _, last := range e.access.Engine.LastTicks(ctx, e.lease) {
-		seen = append(seen, takeover.Node(last))
-	}
-	if time.Since(began) > e.access.Engine.NodeTimeout()+e.guard {
-		return nil
-	}
-	return seen
+	w.stepped = make(chan struct{})
+	_, again = w.tracker.NeedsRead()
+	return again, w.closed
 }

@@ -131,7 +131,7 @@ func TestTakeoverOfOneTick(t *testing.T) {
 		"the leader is cut off": {2, late, func(e *election, a, _ contender) { e.cut(a) }},
 		"a short restart":       {2, late, func(e *election, _, _ contender) { e.wipe(2 * time.Second) }},
 		"a long restart":        {1, doubt, func(e *election, _, _ contender) { e.wipe(15 * time.Second) }},
-		"the leader runs no jobs": {1, "leader's scheduler", func(e *election, a, _ contender) {
+		"the leader runs no jobs": {1, doubt, func(e *election, a, _ contender) {
 			e.ok(a.StopJobs())
 			time.Sleep(32 * time.Second) // past the limit
 			e.ok(a.Close())
@@ -215,6 +215,7 @@ func TestTakeoverBesideADurationJob(t *testing.T) {
 		slots           gocron.LimitMode
 	}{
 		"with a guard below its interval": {200 * time.Millisecond, 100 * time.Millisecond, 0},
+		"with the default guard":          {200 * time.Millisecond, DefaultGuard, 0},
 		"with one slot and a queue":       {time.Minute, DefaultGuard, gocron.LimitModeWait},
 		"with one slot and no queue":      {time.Minute, DefaultGuard, gocron.LimitModeReschedule},
 	} {
@@ -253,9 +254,9 @@ func TestARemovedJobCostsOtherJobsNoTick(t *testing.T) {
 		}
 		e.want(3, "")
 	})
-	inElection(t, "at a takeover an hour later", func(e *election) {
+	inElection(t, "at a takeover", func(e *election) {
 		former, leader := removeAndResign(e)
-		e.sleepUntil(time.Hour + 10*time.Second)
+		e.sleepUntil(70 * time.Second)
 		e.runs.Store(0)
 		e.addOnce(former, gocron.OneTimeJobStartDateTime(time.Now().Add(2*time.Second)))
 		e.cut(leader)
@@ -379,27 +380,83 @@ func TestWhatEndsAStandbysWait(t *testing.T) {
 
 func TestAShutdownDuringAWaitNamesTheTick(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct {
-		replicas int
-		second   string
-	}{
-		"the only replica is cut off": {1, "05"},
-		"the leader is cut off":       {2, "00"},
-	} {
-		inElection(t, name, func(e *election) {
-			e.crontab("CRON_TZ=UTC " + c.second + " 1 0 * * *")
-			leader := e.join()
-			last, cutAt := leader, 45*time.Second
-			if c.replicas > 1 {
-				last, cutAt = e.join(), 59900*time.Millisecond // its lease outlasts the wait
-			}
-			e.sleepUntil(cutAt)
-			e.cut(leader)
-			e.sleepUntil(66 * time.Second)
-			e.ok(errors.Join(last.StopJobs(), last.Close()))
-			e.want(0, `tick may not have run" name=cron since=2000-01-01T00:01:`+c.second)
-		})
-	}
+	inElection(t, "the only replica is cut off", func(e *election) {
+		only := e.join()
+		e.sleepUntil(45 * time.Second)
+		e.cut(only)
+		e.sleepUntil(66 * time.Second)
+		e.ok(errors.Join(only.StopJobs(), only.Close()))
+		e.want(0, `tick may not have run" name=cron since=2000-01-01T00:01:00`)
+	})
+}
+
+func TestAStandbyBlamesOnlyALeaderThatStartsNothing(t *testing.T) {
+	t.Parallel()
+	inElection(t, "the leader's scheduler is stopped", func(e *election) {
+		leader, _ := e.join(), e.join()
+		e.ok(leader.StopJobs())
+		e.sleepUntil(160 * time.Second)
+		e.want(0, "leader's scheduler")
+	})
+	inElection(t, "RunNow before the leader's first tick", func(e *election) {
+		e.crontab("0 0 3 * * *")
+		_, standby := e.join(), e.join()
+		e.ok(standby.Jobs()[0].RunNow())
+		time.Sleep(time.Minute)
+		e.want(0, "")
+	})
+	inElection(t, "a singleton skips ticks", func(e *election) {
+		e.crontab("0 0 3 * * *")
+		for _, r := range []contender{e.join(), e.join()} {
+			_, err := r.NewJob(gocron.CronJob("0 * * * * *", true),
+				gocron.NewTask(time.Sleep, 220*time.Second),
+				gocron.WithSingletonMode(gocron.LimitModeReschedule))
+			e.ok(err)
+		}
+		e.sleepUntil(290 * time.Second)
+		e.want(0, "")
+	})
+}
+
+func TestAHandoverKeepsWhatItKeepsWithoutTakeover(t *testing.T) {
+	t.Parallel()
+	inElection(t, "a crontab beside a quick job", func(e *election) {
+		both := []contender{e.join(), e.join()}
+		for _, r := range both {
+			_, err := r.NewJob(gocron.DurationJob(200*time.Millisecond), gocron.NewTask(func() {}))
+			e.ok(err)
+		}
+		e.sleepUntil(59300 * time.Millisecond)
+		e.ok(both[0].Close())
+		time.Sleep(time.Second)
+		if got := e.runs.Load(); got != 1 {
+			e.Errorf("%d runs, want 1", got)
+		}
+	})
+	inElection(t, "the tick of a leader that returns after another's RunNow", func(e *election) {
+		former, other := e.join(), e.join()
+		for _, leader := range []contender{former, other} {
+			e.ok(leader.Jobs()[0].RunNow())
+			time.Sleep(2150 * time.Millisecond)
+			e.ok(leader.Resign(e.Context()))
+			time.Sleep(2 * time.Second)
+		}
+		e.sleepUntil(61 * time.Second)
+		if got := e.runs.Load(); got != 3 {
+			e.Errorf("%d runs, want 3", got)
+		}
+	})
+	inElection(t, "the tick after an Update on the standby", func(e *election) {
+		e.jobOpts = []gocron.JobOption{gocron.WithStartAt(gocron.WithStartImmediately())}
+		leader := e.join()
+		time.Sleep(4400 * time.Millisecond)
+		standby := e.join()
+		_, err := standby.Update(standby.Jobs()[0].ID(), e.when(),
+			gocron.NewTask(func() { e.runs.Add(1) }))
+		e.ok(errors.Join(err, leader.Close()))
+		e.sleepUntil(70 * time.Second)
+		e.want(2, "")
+	})
 }
 
 func TestManyTermsBetweenTwoTicksCostNone(t *testing.T) {

@@ -291,7 +291,7 @@ func TestTickAroundAHandOverIsNotFiredTwice(t *testing.T) {
 		}
 		// After a stall, the request for the first tick can arrive last.
 		asked := b.access.Clock.Now().Add(-time.Since(fired))
-		if err := b.confirm(t.Context(), nil, asked); !errors.Is(err, errWithinGuard) {
+		if err := b.confirm(t.Context(), nil, asked.Time()); !errors.Is(err, errWithinGuard) {
 			t.Errorf("the old leader's tick after a later one: %v, want a refusal", err)
 		}
 	})

@@ -48,10 +48,16 @@ func (e *Elector) mayRun(ctx context.Context, job string) error {
 	}
 	asked := e.access.Clock.Now()
 	e.first.wait(ctx)
-	if e.waits != nil {
-		return e.waits.mayRun(ctx, job, asked)
+	if e.waits != nil && job == "" { // see AsLocker
+		return e.waits.mayRun(ctx, asked)
 	}
-	err := e.confirm(ctx, nil, asked)
+	err := e.confirm(ctx, nil, asked.Time())
+	e.logAnswer(job, asked, err)
+	return err
+}
+
+// logAnswer logs the answer to a call if it may mean that no replica runs the tick.
+func (e *Elector) logAnswer(job string, asked clock.Reading, err error) {
 	switch {
 	case err == nil:
 		e.tickLog.Decided(time.Now())
@@ -67,12 +73,11 @@ func (e *Elector) mayRun(ctx context.Context, job string) error {
 	default:
 		e.tickLog.NotRun(job, time.Now(), err)
 	}
-	return err
 }
 
 // confirm returns nil if this replica holds the lease and a majority of the nodes confirms that.
 // asked is when gocron asked. If only is not nil, the lease must be that of this term.
-func (e *Elector) confirm(ctx context.Context, only *term, asked clock.Reading) error {
+func (e *Elector) confirm(ctx context.Context, only *term, asked time.Time) error {
 	term, err := e.beginCheck()
 	if err != nil {
 		return err
@@ -82,7 +87,7 @@ func (e *Elector) confirm(ctx context.Context, only *term, asked clock.Reading) 
 		return e.newError(redlock.ErrNoQuorum, quorum.Confirmation{})
 	}
 	lock := term.lock
-	got := confirmTick(ctx, term.ctx, e.access, lock, asked.Time(), e.guard)
+	got := confirmTick(ctx, term.ctx, e.access, lock, asked, e.guard)
 	switch {
 	case errors.Is(got.Err, quorum.ErrStopped):
 		got.Err = nil
@@ -128,8 +133,8 @@ func (e *Elector) standbyError() error {
 // AsLocker returns the Elector as a locker for gocron.WithDistributedLocker. It decides as IsLeader
 // does, and the log then names the job of a tick that did not run.
 //
-// Even with WithTakeover, a standby answers at once and only warns of a lost tick. A job can bypass
-// a locker, and a tick that was queued behind such a job would look new and run twice.
+// The locker ignores WithTakeover. A job can bypass a locker, and a tick that was queued behind
+// such a job would look new and run twice.
 func (e *Elector) AsLocker() gocron.Locker { return leaderLocker{e} }
 
 // A leaderLocker is a gocron.Locker that lets only the leader run jobs.

@@ -5,14 +5,9 @@ import (
 	"time"
 )
 
-const (
-	// maxLead is how long a leader skips the ticks that a predecessor with a fast clock has run.
-	// A clock that was a year ahead must not stop the jobs for a year.
-	maxLead = 10 * time.Second
-	// maxOwnTerms is how many of its terms a replica recognizes in marks. Any other mark of its own
-	// counts as another replica's, which is safe.
-	maxOwnTerms = 8
-)
+// maxLead is how long a leader skips the ticks that a predecessor with a fast clock has run. A
+// clock that was a year ahead must not stop the jobs for a year.
+const maxLead = 10 * time.Second
 
 // A Node is what one node has stored about the election. See quorum.LastTick for the fields.
 type Node struct {
@@ -32,10 +27,11 @@ func (n Node) lastTick() time.Duration {
 
 // marks derives the bounds of the other replicas' ticks from what the nodes have stored.
 type marks struct {
-	Others
+	marked time.Duration // their newest mark
+	lost   time.Duration // the nodes may have lost marks up to this time
+
 	nodes     int
-	own       []string      // owner tokens of this replica's terms; the most recently seen is last
-	lead      time.Duration // of the last other leader's clock over the nodes' clocks
+	own       string        // owner token of the last term that has read the marks, and then run
 	heldUntil time.Duration // no other replica has led between this one's last proof and this time
 }
 
@@ -45,19 +41,18 @@ func (m *marks) quorum() int { return m.nodes/2 + 1 }
 // majority that holds its lease: no earlier leader can add a mark there, and one of these nodes has
 // each earlier mark unless it has lost data. A standby's term is empty. Its bounds only end waits.
 func (m *marks) learn(seen []Node, term string, now time.Duration) (proven bool) {
-	for _, n := range seen {
-		if i := slices.Index(m.own, n.By); i >= 0 {
-			// A rare job's mark outlasts many terms, so the terms without a mark are dropped first.
-			m.own = append(slices.Delete(m.own, i, i+1), n.By)
-		} else if n.Mark != 0 && n.lastTick() >= m.Marked {
-			m.Marked, m.lead = n.lastTick(), max(n.Asked-n.Mark, 0)
-		}
-	}
 	var losses []time.Duration
 	if term == "" {
 		losses = make([]time.Duration, m.nodes-len(seen)) // a silent node may have all its data
 	}
 	for _, n := range seen {
+		switch {
+		case n.Mark == 0 || n.By != "" && n.By == m.own:
+		case term != "" && n.By == term: // a run before this read has replaced the previous mark
+			m.lost = max(m.lost, n.lastTick())
+		default:
+			m.marked = max(m.marked, n.lastTick())
+		}
 		switch {
 		case term == "" && n.Since == 0: // it may only await the restart guard's handshake
 			losses = append(losses, 0)
@@ -67,10 +62,7 @@ func (m *marks) learn(seen []Node, term string, now time.Duration) (proven bool)
 	}
 	if len(losses) >= m.quorum() {
 		slices.Sort(losses)
-		m.Lost, proven = max(m.Lost, losses[m.quorum()-1]), term != ""
-	}
-	if proven {
-		m.own = append(m.own[max(len(m.own)+1-maxOwnTerms, 0):], term)
+		m.lost, proven = max(m.lost, losses[m.quorum()-1]), term != ""
 	}
 	m.limitTo(now)
 	return proven
@@ -84,14 +76,14 @@ func (m *marks) lostUntil(n Node, now time.Duration) time.Duration {
 	case n.Since+n.Ahead <= m.heldUntil: // this replica still led when the data began
 		return 0
 	}
-	return n.Since + max(n.Ahead, m.lead) // the fastest clock has fired the latest tick
+	return n.Since + max(n.Ahead, 0) // the faster clock has fired the later tick
 }
 
 // limitTo takes back bounds that a wrong clock has put in the future. They still cover every call
 // that has begun.
 func (m *marks) limitTo(now time.Duration) {
-	if m.Marked > now+maxLead {
-		m.Marked = now
+	if m.marked > now+maxLead {
+		m.marked = now
 	}
-	m.Lost = min(m.Lost, now)
+	m.lost = min(m.lost, now)
 }

@@ -134,13 +134,13 @@ func (l *Log) Lost(job string, first, last time.Time, n int, err error) {
 }
 
 // Doubtful logs a tick of the given period that no leader is known to have run.
-func (l *Log) Doubtful(job string, since, until time.Time, err error) {
-	l.doubtful.add(job, since, until, 1, err)
+func (l *Log) Doubtful(since, until time.Time, err error) {
+	l.doubtful.add("", since, until, 1, err)
 }
 
 // Late logs a tick that has waited for a leader during the given period.
-func (l *Log) Late(job string, since, until time.Time, err error) {
-	l.late.add(job, since, until, 1, err)
+func (l *Log) Late(since, until time.Time, err error) {
+	l.late.add("", since, until, 1, err)
 }
 
 // ReleaseFailed logs that too few nodes have confirmed the release of a job's run lock.

@@ -82,9 +82,10 @@
 // TestElectors simulates five replicas that ask an Elector at every tick, and that resign, crash
 // and freeze close to ticks. It simulates 15 minutes with each of a few seeds.
 //
-// TestTakeover runs real gocron schedulers with WithTakeover, singleton jobs and limits, on one node
-// and on three. Each seed has a scene with single faults, with replicas that lack the option, with
-// full queues, and with wrong clocks.
+// TestTakeover runs real gocron schedulers on one node and on three. Their programs have singleton
+// jobs, limits, quick jobs, hundreds of jobs, limited runs, Update, RemoveJob and RunNow. Each seed
+// has a scene with single faults, with replicas that lack the option, with full queues, and with
+// wrong clocks. Each scene runs with and without WithTakeover, and the test compares their ticks.
 //
 // # Structure
 //

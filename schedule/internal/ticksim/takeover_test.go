@@ -19,88 +19,108 @@ import (
 
 // The kinds of scenes in TestTakeover.
 const (
-	singleFaults = "single faults" // the only kind in which no tick may be lost
+	singleFaults = "single faults" // the only kind in which a crontab may lose no tick
 	mixedFleet   = "mixed fleet"   // overlapping faults; half of the replicas lack WithTakeover
 	fullQueues   = "full queues"   // overlapping faults; some runs outlast their period
 	wrongClocks  = "wrong clocks"  // overlapping faults of replicas whose clocks are seconds apart
 )
 
-// A takeoverScene is one gocron program on several replicas.
+// A takeoverScene is one gocron program on several replicas. Its seed fixes the program, and the
+// times of all edits and faults, whether or not the replicas have WithTakeover.
 type takeoverScene struct {
-	kind  string
-	rng   *rand.Rand
-	trace *seeded.Trace
-	began time.Time
-	nodes []*fakenode.Node
-	skew  time.Duration // of a replica's clock, at most and in either direction
+	kind       string
+	option     bool
+	rng        *rand.Rand
+	trace      *seeded.Trace
+	began, end time.Time
+	nodes      []*fakenode.Node
+	skew       time.Duration // of a replica's clock, at most and in either direction
 
 	jobs      []gocronJob
+	busy      bool // some job is due several times a second, or there are hundreds
 	limit     uint
 	limitMode gocron.LimitMode
 
 	replicas []*gocronReplica
 	started  int
-	failures []time.Time // when a leader failed or stopped, by its clock
+	failures []leaderFailure
+	manual   []time.Duration // the times of RunNow
 
-	mu   sync.Mutex          // guards runs
-	runs map[string][]string // the replicas that have run each tick
+	mu    sync.Mutex // guards the fields below
+	calls []gocronCall
+	terms []leaderTerm
 }
 
 type gocronJob struct {
 	period, offset, takes time.Duration
 	singleton             gocron.LimitMode
+	runs                  uint // for WithLimitedRuns
+	removed               bool
 }
 
-// takeoverCounts are the totals of one kind of scene, for jobs that are due every 30 s or less often.
-type takeoverCounts struct{ due, onLeader, lost int }
-
-func tickName(tick time.Time) string {
-	return fmt.Sprintf("job%d@%s", tick.Nanosecond(), tick.UTC().Format(time.TimeOnly))
-}
-
-func newTakeoverScene(kind string, seed uint64, trace *seeded.Trace) *takeoverScene {
-	rng := rand.New(rand.NewPCG(seed, 0))
-	s := &takeoverScene{kind: kind, rng: rng, trace: trace, began: time.Now(),
-		skew: 150 * time.Millisecond, runs: make(map[string][]string)}
+func newTakeoverScene(kind string, seed uint64, option bool, trace *seeded.Trace) *takeoverScene {
+	s := &takeoverScene{kind: kind, option: option, rng: rand.New(rand.NewPCG(seed, 0)), trace: trace,
+		began: time.Now(), end: time.Now().Add(6 * time.Minute), skew: 150 * time.Millisecond}
 	if kind == wrongClocks {
 		s.skew = 3 * time.Second
 	}
 	for i := range 1 + 2*(seed%2) {
 		n := fakenode.New(fmt.Sprintf("node-%d:6379", i))
-		n.Faults().DelayReplies(fakenode.Jitter(rng.Uint64(), time.Microsecond, 2*time.Millisecond))
+		n.Faults().DelayReplies(fakenode.Jitter(s.rng.Uint64(), time.Microsecond, 2*time.Millisecond))
 		s.nodes = append(s.nodes, n)
 	}
+	s.drawProgram()
+	trace.Printf("scene", "%s, option %v: %d jobs %+v, limit %d in mode %d", kind, option,
+		len(s.jobs), s.jobs[:min(len(s.jobs), 6)], s.limit, s.limitMode)
+	return s
+}
+
+func (s *takeoverScene) drawProgram() {
+	rng := s.rng
 	modes := []gocron.LimitMode{0, gocron.LimitModeWait, gocron.LimitModeReschedule}
 	for range 1 + rng.IntN(4) {
 		s.jobs = append(s.jobs, gocronJob{period: time.Duration(1+rng.IntN(2)) * 30 * time.Second,
 			offset: time.Duration(rng.IntN(2)) * 3 * time.Second,
 			takes:  between(rng, time.Millisecond, 2*time.Second), singleton: modes[rng.IntN(3)]})
 	}
-	if kind == fullQueues {
+	if s.kind == fullQueues {
 		s.jobs[0].takes = between(rng, 10*time.Second, 70*time.Second)
 	}
-	switch s.limitMode = modes[rng.IntN(3)]; {
-	case s.limitMode == gocron.LimitModeWait:
-		s.limit = 1 + rng.UintN(2)
-		for i := range s.jobs { // gocron would drop queued ticks, unseen by takeTick
-			s.jobs[i].singleton = 0
-		}
-	case s.limitMode == gocron.LimitModeReschedule:
-		s.limit = uint(len(s.jobs))
-	case rng.IntN(2) == 0:
-		s.jobs = append(s.jobs, gocronJob{period: 2 * time.Second, takes: time.Millisecond})
+	if rng.IntN(2) == 0 {
+		s.jobs = append(s.jobs, gocronJob{period: 30 * time.Second, offset: 17 * time.Second, runs: 1})
 	}
-	trace.Printf("scene", "%s: jobs %+v, limit %d in mode %d", kind, s.jobs, s.limit, s.limitMode)
-	return s
+	phase := time.Duration(rng.IntN(200)) * time.Millisecond
+	switch program := rng.IntN(8); program {
+	case 0, 1:
+		s.limit, s.limitMode = 1+rng.UintN(2), gocron.LimitModeWait
+		for i := range s.jobs { // gocron would drop queued ticks, unseen by takeTick
+			s.jobs[i].singleton, s.jobs[i].runs = 0, 0
+		}
+	case 2, 3:
+		s.limit, s.limitMode = uint(len(s.jobs)), gocron.LimitModeReschedule
+	case 4:
+		s.jobs = append(s.jobs, gocronJob{period: 2 * time.Second, takes: time.Millisecond})
+	case 5:
+		s.busy = true
+		s.jobs = append(s.jobs, gocronJob{period: 200 * time.Millisecond, offset: phase})
+	case 6:
+		s.busy = true
+		for i := range time.Duration(300) {
+			s.jobs = append(s.jobs, gocronJob{period: time.Minute, offset: phase + i*time.Minute/300})
+		}
+	}
 }
 
-// run injects faults, many of them close to a tick, and returns the violations.
-func (s *takeoverScene) run(counts *takeoverCounts) []string {
-	for range 2 + s.rng.IntN(3) {
+// run edits the jobs and injects faults, many of them close to a tick.
+func (s *takeoverScene) run() {
+	// Both ways compare best under the same leaders. So the first replica leads, and usually there is
+	// only one standby.
+	for range max(2, s.rng.IntN(8)-3) {
 		s.replicas = append(s.replicas, s.startReplica())
+		time.Sleep(11 * time.Second)
 	}
-	end := s.began.Add(6 * time.Minute)
-	for time.Sleep(30 * time.Second); time.Now().Before(end); {
+	for time.Now().Before(s.end) {
+		s.edit()
 		near := []time.Duration{time.Second / 2, 12 * time.Second}[s.rng.IntN(2)]
 		tick := time.Now().Truncate(30 * time.Second).Add(30 * time.Second)
 		time.Sleep(time.Until(tick.Add(between(s.rng, -near, near))))
@@ -113,14 +133,55 @@ func (s *takeoverScene) run(counts *takeoverCounts) []string {
 		r.crash()
 	}
 	time.Sleep(3 * time.Minute) // until all runs have ended
-	return s.check(end, counts)
+}
+
+// edit updates or removes a job on all replicas, or calls its RunNow on one. It does so early in a
+// second, when a standby's calls wait.
+func (s *takeoverScene) edit() {
+	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(
+		time.Second + between(s.rng, 0, 300*time.Millisecond))))
+	i, edit := s.rng.IntN(min(len(s.jobs), 6)), s.rng.IntN(5)
+	one := s.replicas[s.pickReplica()]
+	if j := s.jobs[i]; j.removed || j.runs > 0 || s.mode(i) == gocron.LimitModeWait {
+		return // gocron would drop queued ticks, unseen by takeTick
+	}
+	s.trace.Printf("scene", "edit %d of job%d", edit, i)
+	switch edit {
+	case 0, 1:
+		one.runNow(i)
+		s.manual = append(s.manual, time.Since(s.began))
+	case 2, 3:
+		for _, r := range s.replicas {
+			if time.Now().After(r.frozen.Load()[1]) {
+				r.putJob(i)
+			}
+		}
+	case 4:
+		s.jobs[i].removed = true
+		for _, r := range s.replicas {
+			_ = r.scheduler.RemoveJob(r.jobs[i].ID())
+		}
+	}
+}
+
+// mode returns what gocron does with a tick of the job that cannot start at once.
+func (s *takeoverScene) mode(job int) gocron.LimitMode {
+	if s.limit > 0 {
+		return s.limitMode
+	}
+	return s.jobs[job].singleton
+}
+
+// pickReplica returns the index of a replica, usually of the leader.
+func (s *takeoverScene) pickReplica() int {
+	leader := slices.IndexFunc(s.replicas, func(r *gocronReplica) bool { return r.leading.Load() })
+	if s.rng.IntN(4) == 0 {
+		leader++
+	}
+	return max(leader, 0) % len(s.replicas)
 }
 
 func (s *takeoverScene) injectFault() {
-	i := slices.IndexFunc(s.replicas, func(r *gocronReplica) bool { return r.leading.Load() })
-	if i < 0 || s.rng.IntN(4) == 0 {
-		i = s.rng.IntN(len(s.replicas))
-	}
 	faults := []string{"crash", "freeze", "cut", "deploy", "resign", "restart"}
 	switch s.kind {
 	case singleFaults:
@@ -128,6 +189,7 @@ func (s *takeoverScene) injectFault() {
 	case wrongClocks: // only the marks protect against those
 		faults = faults[:5]
 	}
+	i := s.pickReplica()
 	r, d := s.replicas[i], between(s.rng, time.Second/10, 20*time.Second)
 	fault := faults[s.rng.IntN(len(faults))]
 	s.trace.Printf(r.name, "fault: %s, %v", fault, d)
@@ -141,13 +203,14 @@ func (s *takeoverScene) injectFault() {
 	case "cut":
 		s.failing(r).cut(d)
 	case "deploy":
+		electorFirst := s.rng.IntN(2) == 0
 		for i, old := range s.replicas {
 			s.replicas[i] = s.startReplica()
-			s.failing(old).stop(d / 4)
-			time.Sleep(between(s.rng, time.Second, 8*time.Second))
+			go s.failing(old).stop(d/4, electorFirst)
+			time.Sleep(d/4 + between(s.rng, 3*time.Second, 8*time.Second))
 		}
 	case "resign":
-		_ = r.elector.Resign(context.Background())
+		go r.elector.Resign(context.Background())
 	case "restart":
 		for _, n := range s.nodes[s.rng.IntN(len(s.nodes)):] {
 			n.RestartEmpty()
@@ -158,73 +221,35 @@ func (s *takeoverScene) injectFault() {
 // failing records that r is about to fail or stop, and returns it.
 func (s *takeoverScene) failing(r *gocronReplica) *gocronReplica {
 	if r.leading.Load() {
-		s.failures = append(s.failures, r.Now().Time())
+		s.failures = append(s.failures, leaderFailure{time.Since(s.began), r.skew})
 	}
 	return r
 }
 
-func (s *takeoverScene) recordRun(tick time.Time, by string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.runs[tickName(tick)] = append(s.runs[tickName(tick)], by)
-}
-
-// wasOnLeader reports whether a leader failed while it was starting the tick, or had it queued.
-func (s *takeoverScene) wasOnLeader(tick time.Time) bool {
-	wait := 5 * time.Millisecond // for the confirmation
-	if s.limitMode == gocron.LimitModeWait {
-		wait = 7 * time.Second // the previous leader's shutdown
-		for _, j := range s.jobs {
-			wait += j.takes
-		}
-	}
-	return slices.ContainsFunc(s.failures,
-		func(at time.Time) bool { return !at.Before(tick) && at.Sub(tick) < wait })
-}
-
-func (s *takeoverScene) check(end time.Time, counts *takeoverCounts) (violations []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for tick, by := range s.runs {
-		if len(by) > 1 {
-			violations = append(violations, fmt.Sprintf("%s ran on %v", tick, by))
-		}
-	}
-	for i, j := range s.jobs {
-		tick := s.began.Add(time.Minute + j.offset + time.Duration(i))
-		for ; j.period >= 30*time.Second && tick.Before(end); tick = tick.Add(j.period) {
-			switch counts.due++; {
-			case len(s.runs[tickName(tick)]) > 0:
-			case s.wasOnLeader(tick):
-				counts.onLeader++
-			default:
-				if counts.lost++; s.kind == singleFaults {
-					violations = append(violations, tickName(tick)+" did not run")
-				}
-			}
-		}
-	}
-	return violations
-}
-
-// No tick runs twice. If faults come one at a time and all replicas have WithTakeover, a job that is
-// due every 30 s or less often loses only ticks that were queued or starting on a failing leader.
+// Each scene runs with and without WithTakeover. The option must not lose or repeat a tick that the
+// scene keeps without it, and a crontab must lose no tick to a single fault. The log counts the
+// exceptions; see takeoverchecks_test.go.
 func TestTakeover(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{singleFaults, mixedFleet, fullQueues, wrongClocks} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			var counts takeoverCounts
+			counts := make(takeoverCounts)
 			first := seeded.Number(t, "QUORUMLOCK_TICK_SEED", 1)
-			for i := range seeded.Number(t, "QUORUMLOCK_TICK_SEEDS", long.Size[uint64](12, 2)) {
+			for i := range seeded.Number(t, "QUORUMLOCK_TICK_SEEDS", long.Size[uint64](8, 2)) {
 				lines := seeded.Simulate(t, first+i, func(trace *seeded.Trace) []string {
-					return newTakeoverScene(kind, first+i, trace).run(&counts)
+					plain := newTakeoverScene(kind, first+i, false, trace)
+					plain.run()
+					time.Sleep(time.Until(plain.began.Add(time.Hour)))
+					s := newTakeoverScene(kind, first+i, true, trace)
+					s.run()
+					return append(s.compare(plain, counts), s.checkCrontabs(counts)...)
 				})
 				if lines != nil {
 					t.Errorf("seed %d failed; %s", first+i, strings.Join(lines, "\n"))
 				}
 			}
-			if t.Logf("%+v", counts); counts.lost+counts.onLeader > counts.due*3/4 {
+			if t.Log(counts); counts[keptBothWays] == 0 {
 				t.Error("too few ticks ran to prove anything")
 			}
 		})

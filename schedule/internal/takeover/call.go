@@ -1,0 +1,155 @@
+package takeover
+
+import (
+	"math"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+)
+
+const (
+	// cronDelay is how late in a second a standby's call may be and still wait. Crontabs are due on
+	// whole seconds. Other calls have no counterpart on the leader, so no mark would end their wait.
+	cronDelay = 250 * time.Millisecond
+	// minStep is the smallest difference between the two clocks that counts as a step.
+	minStep = 20 * time.Millisecond
+)
+
+// A Call is one question of gocron.
+type Call struct {
+	job        *job
+	asked, due clock.Reading // when gocron asked, and from when the limit counts
+	oldest     time.Duration // the tick was not due before
+	likely     time.Duration // the same, by the weaker rules for a leader's call
+	latest     time.Duration // the tick was not due after
+	term       string        // the term in which the call needs no proof, if any
+	mayWait    bool
+	waited     bool // it has got the verdict Wait
+	suspect    bool
+}
+
+// Mark returns the time that the nodes must store before the tick starts.
+func (c *Call) Mark() time.Time { return time.Unix(0, int64(c.latest)) }
+
+// Suspect reports whether the call looks like a crontab's, but may be for an old tick that only
+// this replica has queued. Another replica can then tell better whether a tick is due.
+func (c *Call) Suspect() bool { return c.suspect }
+
+// A job is what the calls have shown about one of gocron's jobs.
+type job struct {
+	asked clock.Reading // the last call, at which gocron has set the job's timer
+	run   delay         // by its last run, under gocron.WithSingletonMode
+	early bool          // its timer has fired early in a second
+
+	idle, firstWait *Report // see reporter
+}
+
+// A delay is something that can keep gocron from asking for the ticks that are due.
+type delay struct {
+	oldest time.Duration // no delayed tick was due before
+	until  time.Duration // gocron has asked for them by then; counts from the Tracker's creation
+}
+
+// runSince returns the delay by a run. Its end is unknown, until a refusal shows a free slot. No
+// replica has run the ticks that are queued behind it, and one that does will store a later mark.
+func runSince(asked time.Duration) delay { return delay{asked + 1, math.MaxInt64} }
+
+// Begin records that gocron has asked for a job, and reports whether the job's key is new. End each
+// call with End.
+func (t *Tracker) Begin(key any, asked clock.Reading) (c *Call, isNew bool) {
+	restarted := t.canceled != nil && len(t.jobs) == 0
+	if restarted {
+		t.hold(t.now, t.canceled.oldest, true)
+	}
+	t.canceled = nil
+	j := t.jobs[key]
+	if isNew = j == nil; isNew {
+		j = &job{asked: t.created}
+		t.jobs[key] = j
+	}
+	fired := timerTime(j.asked, asked)
+	early := min(asked.Wall%time.Second, fired%time.Second) < cronDelay
+	c = &Call{job: j, asked: asked, due: asked, mayWait: early,
+		oldest: min(asked.Wall, fired).Truncate(time.Second), latest: max(asked.Wall, fired)}
+	c.oldest = t.behind(c.oldest, t.held, t.run, j.run)
+	// An open run shows a queue only with more evidence. The other leader's ticks would have ended
+	// t.run if gocron had had a free slot, and a crontab's timer would have fired early in a second.
+	if c.likely = t.behind(asked.Wall, t.run); early {
+		c.likely = min(c.likely, asked.Wall-min(asked.Wall%time.Second, t.guard))
+	} else if j.early {
+		c.likely = t.behind(c.likely, j.run)
+	}
+	c.suspect = early && (restarted || t.age() < t.run.until)
+	if t.age() < t.held.until {
+		c.due, c.mayWait = t.heldSince, true
+	} else if early {
+		j.early = true
+	}
+	if t.age() >= t.doubtUntil {
+		c.term = t.term
+	}
+	t.reportBegin(c)
+	j.asked = asked
+	t.calls++
+	return c, isNew
+}
+
+// behind returns the oldest tick that can be waiting behind any of the delays, or else tick.
+func (t *Tracker) behind(tick time.Duration, delays ...delay) time.Duration {
+	for _, d := range delays {
+		if t.age() < d.until {
+			tick = min(tick, d.oldest)
+		}
+	}
+	return tick
+}
+
+// timerTime returns the time for which a timer was set. The timer has ignored any step of the wall
+// clock since then, and has stopped while the machine was suspended.
+func timerTime(set, fired clock.Reading) time.Duration {
+	if byTimer := set.Wall + fired.Mono - set.Mono; (byTimer - fired.Wall).Abs() >= minStep {
+		return byTimer
+	}
+	return fired.Wall
+}
+
+// hold records that gocron could not ask from since until now, for ticks as old as oldest. doubt
+// means that the option has caused the delay, so that even a leader must prove the next calls.
+func (t *Tracker) hold(since clock.Reading, oldest time.Duration, doubt bool) {
+	if t.age() >= t.held.until || oldest < t.held.oldest {
+		t.heldSince, t.held.oldest = since, oldest
+	}
+	if t.held.until = t.drainedBy(); doubt {
+		t.doubtUntil = t.held.until
+	}
+}
+
+// drainedBy returns the age by which gocron has asked for all ticks that it can start now.
+func (t *Tracker) drainedBy() time.Duration { return t.age() + t.guard/2 }
+
+// End ends a call. err is its answer, and v the reason if the call has waited in vain.
+func (t *Tracker) End(c *Call, v Verdict, err error) {
+	t.calls--
+	t.reportEnd(c, v, err)
+	if err == nil {
+		t.run, c.job.run = runSince(c.asked.Wall), runSince(c.asked.Wall)
+		if t.leads() {
+			t.marks.own = t.term
+		}
+		return
+	}
+	t.run.until = min(t.run.until, t.drainedBy())
+	c.job.run.until = min(c.job.run.until, t.drainedBy())
+	if c.waited { // the guard covers a short wait, as it covers a late timer
+		t.hold(c.due, c.oldest, t.now.Since(c.asked) > t.guard/5)
+	}
+	switch {
+	case v == Canceled && (t.canceled == nil || c.oldest < t.canceled.oldest):
+		t.canceled = c
+	case v == Lost && t.term == "" && c.due.Wall >= t.beginsAt:
+		t.unproven = c
+	}
+}
+
+// Forget drops a job whose key is no longer in use.
+func (t *Tracker) Forget(key any) { delete(t.jobs, key) }

@@ -1,0 +1,130 @@
+package takeover
+
+import (
+	"errors"
+	"time"
+)
+
+// queueDelay is how soon after a refusal a call is reported as queued.
+const queueDelay = 5 * time.Millisecond
+
+// The reasons in a Report, besides the answers to calls.
+var (
+	errIdle = errors.New("the leader has started no job since its election; check that the" +
+		" leader's scheduler is started, and has the same jobs")
+	errChanged = errors.New("the leader has changed, and gocron drops the runs that a stopping" +
+		" scheduler has not started")
+	errWaited = errors.New("it waited for a leader, and gocron may have dropped other ticks" +
+		" meanwhile")
+)
+
+// A Report is a warning about the ticks of a period.
+type Report struct {
+	Since, Until time.Duration
+	Started      bool // the first tick has started late; otherwise it may not have run
+	Reason       error
+}
+
+// A reporter holds what a Tracker needs for its warnings. No verdict depends on it.
+type reporter struct {
+	reports   []Report
+	beginsAt  time.Duration // see AwaitNewNodes
+	refusedAt time.Duration // when a call has last waited in vain
+	unsure    *Report       // the last tick that only a working leader can have run
+
+	leader      string        // the holder of the lease at the last read, if it had a majority
+	leaderSince time.Duration // when a read has first shown that
+	leaderRan   bool          // it had stored a mark
+}
+
+// AwaitNewNodes records that the nodes were new when the Elector started, and have elected a leader
+// by the given time. A wait until then is expected.
+func (t *Tracker) AwaitNewNodes(until time.Duration) { t.beginsAt = until }
+
+// Reports returns the warnings since its last call.
+func (t *Tracker) Reports() []Report {
+	reports := t.reports
+	t.reports = nil
+	return reports
+}
+
+// reportRead notes the leader. A new leader warns if its predecessor may have left a tick.
+func (t *Tracker) reportRead(seen []Node) {
+	votes, ran, leader := make(map[string]int), make(map[string]bool), ""
+	for _, n := range seen {
+		ran[n.By] = true
+		if votes[n.Holder]++; votes[n.Holder] == t.marks.quorum() {
+			leader = n.Holder
+		}
+	}
+	if t.leaderRan = ran[leader]; leader != t.leader {
+		t.leader, t.leaderSince = leader, t.now.Wall
+	}
+	if r := t.unsure; r != nil && t.leads() {
+		if t.unsure = nil; t.now.Wall-r.Until < t.limit {
+			t.reports = append(t.reports, *r)
+		}
+	}
+}
+
+func (t *Tracker) reportBegin(c *Call) {
+	j := c.job
+	if (c.asked.Wall - t.refusedAt).Abs() < queueDelay { // the leader has such a queue too
+		t.unsure = &Report{Since: c.due.Wall, Until: t.now.Wall, Reason: errChanged}
+	}
+	// A wait for new nodes is reported only if the job's interval shows that it has cost ticks.
+	if r := j.firstWait; r != nil && j.asked.Wall > r.Until {
+		if j.firstWait = nil; c.asked.Since(j.asked) < r.Until-r.Since {
+			t.reports = append(t.reports, *r)
+		}
+	}
+}
+
+func (t *Tracker) reportEnd(c *Call, v Verdict, err error) {
+	r := Report{Since: c.due.Wall, Until: t.now.Wall, Reason: err}
+	late := t.now.Since(c.due) > t.guard
+	sameLeader := t.term == "" && t.leader != "" && t.leaderSince <= c.asked.Wall+t.guard
+	if c.waited && err != nil {
+		t.refusedAt = t.now.Wall
+	}
+	var warn bool
+	switch v {
+	case Run:
+		r.Started, r.Reason, warn = true, errWaited, late
+		if late && t.now.Wall <= t.beginsAt {
+			c.job.firstWait, warn = &r, false
+		}
+	case Marked:
+		matched := (t.marks.marked - c.due.Wall).Abs() <= t.guard
+		warn = t.term != "" || c.waited && !matched && !sameLeader
+		if !warn && t.marks.marked < c.due.Wall-t.guard { // refused only for its possible age
+			r.Reason, t.unsure = errChanged, &r
+		}
+	case Lost:
+		warn = c.due.Wall >= t.beginsAt
+	case Canceled:
+		warn = late && !sameLeader
+	case Expired:
+		if warn = !sameLeader; sameLeader {
+			r.Reason, t.unsure = errChanged, &r
+			t.reportIdle(c)
+		}
+	}
+	if warn {
+		t.reports = append(t.reports, r)
+	}
+}
+
+// reportIdle warns if a leader has started nothing through two ticks of one job. One tick would
+// prove nothing, because it may be a RunNow, or a DurationJob that is due later on the leader.
+func (t *Tracker) reportIdle(c *Call) {
+	switch j := c.job; {
+	case t.leaderRan:
+		j.idle = nil
+	case j.idle == nil || j.idle.Until < t.leaderSince:
+		j.idle = &Report{Since: c.due.Wall, Until: t.now.Wall, Reason: errIdle}
+	default:
+		j.idle.Until = t.now.Wall
+		t.reports = append(t.reports, *j.idle)
+	}
+}

@@ -1,0 +1,273 @@
+package ticksim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+)
+
+// A gocronTick is a job's scheduled time, or the time of a RunNow. Like all times in this file, it
+// counts from the start of the scene.
+type gocronTick struct {
+	job int
+	at  time.Duration
+}
+
+func (k gocronTick) String() string { return fmt.Sprintf("job%d@%v", k.job, k.at) }
+
+// A gocronCall is a call of IsLeader that has returned.
+type gocronCall struct {
+	gocronTick
+	by              string
+	asked, answered time.Duration
+	led             bool // the replica was the leader when gocron asked
+	option          bool // the replica has WithTakeover
+	err             error
+}
+
+// waited reports whether the call took longer than a leader's confirmation.
+func (c gocronCall) waited() bool {
+	return c.option && (!c.led || c.answered-c.asked > confirmTime)
+}
+
+// A leaderTerm is the start of a replica's term.
+type leaderTerm struct {
+	by, after string // its leader, and the one before
+	began     time.Duration
+}
+
+// A leaderFailure is the time at which a leader failed or stopped, and the error of its clock.
+type leaderFailure struct{ at, skew time.Duration }
+
+// confirmTime is the longest that a call takes on a healthy leader.
+const confirmTime = 10 * time.Millisecond
+
+// takeoverCounts are the totals of one kind of scene, by outcome.
+type takeoverCounts map[string]int
+
+const keptBothWays = "kept both ways"
+
+func (c takeoverCounts) String() string {
+	var text strings.Builder
+	for _, outcome := range slices.Sorted(maps.Keys(c)) {
+		fmt.Fprintf(&text, "\n%7d %s", c[outcome], outcome)
+	}
+	return text.String()
+}
+
+// runs returns the calls that got a yes.
+func (s *takeoverScene) runs() map[gocronTick][]gocronCall {
+	runs := make(map[gocronTick][]gocronCall)
+	for _, c := range s.calls {
+		if c.err == nil && c.at < s.end.Sub(s.began) {
+			runs[c.gocronTick] = append(runs[c.gocronTick], c)
+		}
+	}
+	return runs
+}
+
+// compare returns the ticks that only the option has lost or repeated.
+func (s *takeoverScene) compare(plain *takeoverScene, counts takeoverCounts) (violations []string) {
+	judge := func(tick gocronTick, fault, excuse string) {
+		if excuse == "" {
+			violations = append(violations, fmt.Sprintf("%v is %s only with the option", tick, fault))
+		} else {
+			counts[fault+" only with the option: "+excuse]++
+		}
+	}
+	with, without := s.runs(), plain.runs()
+	for tick, runs := range with {
+		switch n := len(without[tick]); {
+		case len(runs) > 1 && n > 1:
+			counts["repeated both ways"]++
+		case len(runs) > 1:
+			judge(tick, "repeated", s.excuseRepeat(runs, plain))
+		case n == 0:
+			counts["lost only without the option"]++
+		case n > 1:
+			counts["repeated only without the option"]++
+		default:
+			counts[keptBothWays]++
+		}
+	}
+	for tick, runs := range without {
+		// A replica counts limited runs itself, so a tick that it takes over replaces a later one.
+		if len(with[tick]) == 0 && len(runs) == 1 && s.jobs[tick.job].runs == 0 {
+			judge(tick, "lost", s.excuseLoss(runs[0], plain))
+		}
+	}
+	return violations
+}
+
+// excuseRepeat returns why the option is not the cause of a tick's last run, or "".
+func (s *takeoverScene) excuseRepeat(runs []gocronCall, plain *takeoverScene) string {
+	switch c := runs[len(runs)-1]; {
+	case !c.option:
+		return "the replica lacks the option"
+	case c.led && s.kind == fullQueues && c.asked-c.at > guard && s.ranBefore(c):
+		return "queued behind a run from the leader's earlier term"
+	case c.led && s.kind == wrongClocks && c.answered-c.asked <= confirmTime:
+		return plain.compareElections(c, s)
+	}
+	return ""
+}
+
+// ranBefore reports whether the call follows a run that its replica has started in an earlier term.
+func (s *takeoverScene) ranBefore(c gocronCall) bool {
+	began := s.termAt(c.asked).began
+	return slices.ContainsFunc(s.calls, func(run gocronCall) bool {
+		ended := run.answered + s.jobs[run.job].takes
+		return run.by == c.by && run.err == nil && run.answered < began && ended > began
+	})
+}
+
+// seemsQueued reports whether a leader's call follows another replica's run, and is either late or
+// the first call since its own last run.
+func (s *takeoverScene) seemsQueued(call gocronCall) bool {
+	var ranLast, otherRan bool
+	for _, c := range s.calls {
+		switch {
+		case c.answered > call.asked-guard/2:
+		case c.by != call.by:
+			otherRan = otherRan || c.err == nil
+		case c.err == nil:
+			ranLast, otherRan = true, false
+		default:
+			ranLast = false
+		}
+	}
+	return otherRan && (ranLast || call.asked-call.at > guard/2)
+}
+
+// ranAlike reports whether this scene has the same run, on the same replica and at the same time.
+func (s *takeoverScene) ranAlike(run gocronCall) bool {
+	return slices.ContainsFunc(s.calls, func(c gocronCall) bool {
+		return c.err == nil && c.gocronTick == run.gocronTick && c.by == run.by &&
+			(c.answered-run.answered).Abs() < confirmTime
+	})
+}
+
+// termAt returns the last term that has begun by the given time.
+func (s *takeoverScene) termAt(at time.Duration) (last leaderTerm) {
+	for _, t := range s.terms {
+		if t.began <= at {
+			last = t
+		}
+	}
+	return last
+}
+
+// compareElections returns how the elections before a run differ in the other scene, or "". Which
+// standby wins, and when, depends on random delays that no seed fixes.
+func (s *takeoverScene) compareElections(run gocronCall, other *takeoverScene) string {
+	theirs := other.termAt(run.answered)
+	same := func(t leaderTerm) bool {
+		return t.by == theirs.by && t.after == theirs.after &&
+			(t.began-theirs.began).Abs() < time.Second
+	}
+	switch {
+	case same(s.termAt(run.asked)):
+		return ""
+	case same(s.termAt(run.asked + time.Second)):
+		return "the same leader was elected a moment later"
+	}
+	return "other leaders were elected"
+}
+
+// excuseLoss returns why a tick is lost although the plain scene has run it, or "".
+func (s *takeoverScene) excuseLoss(run gocronCall, plain *takeoverScene) string {
+	tick, leader := run.gocronTick, s.termAt(run.asked)
+	if why := s.compareElections(run, plain); why != "" {
+		return why
+	}
+	if s.failedWithin(run.asked, run.asked+confirmTime) || run.answered-run.asked > confirmTime {
+		return "a fault met the leader's confirmation"
+	}
+	for _, c := range s.calls {
+		sameJob := c.job == tick.job
+		if c.by == leader.by && c.err != nil && c.option && c.answered-c.asked > guard/5 &&
+			c.answered <= run.asked && run.asked-c.answered < guard/2 {
+			return "it may have been queued behind a call that had just waited in vain"
+		}
+		if c.gocronTick == tick && c.by == leader.by && c.option && s.seemsQueued(c) {
+			return "a leader that had returned could not rule out an old tick in its queue"
+		}
+		if c.by != leader.by || c.at > tick.at || c.gocronTick == tick || !sameJob && s.limit == 0 {
+			continue
+		}
+		busyUntil := c.answered + s.skew
+		if c.err == nil && s.mode(c.job) != 0 {
+			busyUntil += s.jobs[c.job].takes
+		}
+		switch {
+		case sameJob && errors.Is(c.err, context.Canceled) && tick.at-c.at <= 2*s.jobs[c.job].period:
+			return "gocron skipped it after an Update"
+		case c.waited() && busyUntil >= tick.at:
+			return "an earlier tick was waiting or running late"
+		case c.err == nil && busyUntil >= tick.at && !plain.ranAlike(c):
+			return "it was displaced by a run that the plain scene lacks"
+		}
+	}
+	return ""
+}
+
+// checkCrontabs returns the ticks of crontabs that single faults have cost.
+func (s *takeoverScene) checkCrontabs(counts takeoverCounts) (violations []string) {
+	if s.kind != singleFaults {
+		return nil
+	}
+	runs := s.runs()
+	for i, j := range s.jobs {
+		if j.period < 30*time.Second || j.offset%time.Second != 0 || j.runs > 0 || j.removed {
+			continue
+		}
+		for at := time.Minute + j.offset; at < s.end.Sub(s.began); at += j.period {
+			switch tick := (gocronTick{i, at}); {
+			case len(runs[tick]) > 0:
+				counts["crontabs: run"]++
+			case s.followsRunNow(at):
+				counts["crontabs: displaced by a RunNow"]++
+			case s.wasOnLeader(at):
+				counts["crontabs: queued or starting on the failing leader, or within its guard"]++
+			default:
+				violations = append(violations, fmt.Sprint(tick, " did not run"))
+			}
+		}
+	}
+	return violations
+}
+
+// followsRunNow reports whether a RunNow can have displaced the tick. On a standby it can wait up
+// to the limit. On the leader it can displace the tick before, for which the standbys then wait.
+func (s *takeoverScene) followsRunNow(tick time.Duration) bool {
+	return slices.ContainsFunc(s.manual,
+		func(at time.Duration) bool { return at-time.Second < tick && tick < at+33*time.Second })
+}
+
+// wasOnLeader reports whether a leader failed while it was starting the tick or had it queued, or
+// just after it had started another job.
+func (s *takeoverScene) wasOnLeader(tick time.Duration) bool {
+	from, to := time.Duration(0), confirmTime
+	if s.busy {
+		from = -guard
+	}
+	if s.limitMode == gocron.LimitModeWait {
+		to = 7 * time.Second // the previous leader's shutdown
+		for _, j := range s.jobs {
+			to += j.takes
+		}
+	}
+	return slices.ContainsFunc(s.failures,
+		func(f leaderFailure) bool { return tick+from <= f.at+f.skew && f.at+f.skew < tick+to })
+}
+
+func (s *takeoverScene) failedWithin(from, to time.Duration) bool {
+	return slices.ContainsFunc(s.failures,
+		func(f leaderFailure) bool { return from <= f.at && f.at < to })
+}
