@@ -22,6 +22,9 @@ const (
 	// as a lost quorum. In a burst a process can be too busy to read the answers of healthy nodes.
 	// Counting checks, and not time, lets the probes run in between.
 	maxSilentChecks = 3
+	// maxCalmQuarantine is the scheduler's longest default Grace. A longer quarantine can cost the
+	// tick of a rare job, and a first contact looks the same after a restart as at a first start.
+	maxCalmQuarantine = 30 * time.Second
 )
 
 // A voteLog holds what a Client needs to log the end of a quarantine, and the loss and return of
@@ -34,7 +37,7 @@ type voteLog struct {
 	timer       *time.Timer // of the next check; nil until one is needed
 	newNodes    []newNode   // not logged yet, because other nodes may turn out to be new too
 	announced   vote.Set    // new nodes whose end of quarantine needs no line of its own
-	startsBy    time.Time   // when the last quarantine of a new node ends
+	startsBy    time.Time   // when the last short quarantine of a new node ends
 	outage
 }
 
@@ -45,18 +48,18 @@ type newNode struct {
 	attrs   []any // for the log, without the node's name
 }
 
-// addNew records a new node for the next checks.
-func (v *voteLog) addNew(n newNode) {
+// addNew records a new node for the next checks. left is its remaining quarantine.
+func (v *voteLog) addNew(n newNode, left time.Duration) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.newNodes = append(v.newNodes, n)
-	if n.votesAt.After(v.startsBy) {
+	if left.Truncate(time.Second) <= maxCalmQuarantine && n.votesAt.After(v.startsBy) {
 		v.startsBy = n.votesAt
 	}
 }
 
-// isStarting reports whether new nodes are in their first quarantine, and no node is failing or has
-// restarted. It allows for the report of a call that has failed at the very end of that quarantine.
+// isStarting reports whether new nodes are in a short first quarantine, and no node is failing or
+// has restarted. It allows for the report of a call that has failed at the very end of that time.
 func (v *voteLog) isStarting(now time.Time) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()

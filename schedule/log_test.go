@@ -371,3 +371,27 @@ func TestFirstStartLogsOneCalmLine(t *testing.T) {
 		}
 	})
 }
+
+// A replica that starts after Redis has restarted cannot tell that from a first start.
+func TestTicksLostInALongFirstQuarantineAreLogged(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		log := &logBuffer{}
+		c, err := f.nodes.Client(redlock.Config{MaxTTL: 10 * time.Minute,
+			Logger: slog.New(slog.NewTextHandler(log, nil))})
+		f.must(err)
+		for _, node := range f.nodes.Nodes() {
+			node.Stop()
+			node.StartEmpty()
+		}
+		s, err := New(c)
+		f.must(err)
+		_, err = s.Add("daily", gocron.CronJob("5 0 * * *", false), succeeds)
+		f.must(err)
+		s.Start()
+		time.Sleep(15 * time.Minute)
+		f.must(s.Shutdown(f.Context()))
+		if log.lines(`tick not run on this replica" job=daily`) == nil {
+			f.Errorf("nothing says that the tick did not run:\n%s", log)
+		}
+	})
+}
