@@ -20,6 +20,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
@@ -521,5 +522,26 @@ func TestAnIncidentCountsOnlyItsOwnReruns(t *testing.T) {
 			get(f, r.controls(), address("no mail")).says("Reruns: 3 succeeded.")
 			get(f, r.controls(), "/?ticks=missed"+period).lacks("Reruns")
 		}
+	})
+}
+
+func TestAnIncidentCountsNoRerunOfAnExactlyOnceJob(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		r := f.replica("web-1", schedule.WithCheckpoints(checkpointtest.New()))
+		for i := range 3 {
+			r.add(fmt.Sprint("job-", i), "1 0 * * *", takes(0, errors.New("no disk")))
+		}
+		r.add("bill", "1 0 * * *", func(_ context.Context, t schedule.Tick) error {
+			if t.Rerun {
+				return nil
+			}
+			return errors.New("no price")
+		}, schedule.WithExactlyOnce())
+		r.Start()
+		f.until("00:02:00")
+		send(f, r.controls(), "POST", "/?job=bill", "do=rerun&at=2000-01-01T00:01:00Z").is(303)
+		f.until("00:03:00")
+		get(f, r.controls(), "/?ticks=failed&from=00:01&to=00:01").
+			says("3 jobs failed").lacks("Reruns", "bill")
 	})
 }
