@@ -216,9 +216,7 @@ func TestRiskyConfigsLogAWarning(t *testing.T) {
 			c.cfg.Logger = logs.logger()
 			inBubble(t, c.nodes, func(f *fixture) { f.user(c.cfg) })
 			text := logs.String()
-			got := strings.Count(text, "level=WARN") - // the first connections may have failed by now
-				strings.Count(text, "node is failing") - strings.Count(text, "quorum lost")
-			if (got == 0) != (len(c.wantMsgs) == 0) {
+			if got := strings.Count(text, "level=WARN"); (got == 0) != (len(c.wantMsgs) == 0) {
 				t.Errorf("%d warnings: %s", got, text)
 			}
 			for _, want := range c.wantMsgs {
