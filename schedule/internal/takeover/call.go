@@ -13,6 +13,8 @@ const (
 	cronDelay = 250 * time.Millisecond
 	// minStep is the smallest difference between the two clocks that counts as a step.
 	minStep = 20 * time.Millisecond
+	// maxRun is the longest run of its own that a leader suspects of having delayed a crontab.
+	maxRun = time.Hour
 )
 
 // A Call is one question of gocron.
@@ -26,6 +28,7 @@ type Call struct {
 	mayWait    bool
 	waited     bool // it has got the verdict Wait
 	suspect    bool
+	overdue    bool // a late crontab, queued since before the nodes lost their marks
 }
 
 // Mark returns the time that the nodes must store before the tick starts.
@@ -76,7 +79,8 @@ func (t *Tracker) Begin(key any, asked clock.Reading) (c *Call, isNew bool) {
 	// t.run if gocron had had a free slot, and a crontab's timer would have fired early in a second.
 	if c.likely = t.behind(asked.Wall, t.run); early {
 		c.likely = min(c.likely, asked.Wall-min(asked.Wall%time.Second, t.guard))
-	} else if j.early {
+	} else if j.early && asked.Since(j.asked) < maxRun {
+		c.overdue = c.likely < asked.Wall && c.likely <= t.marks.lost
 		c.likely = t.behind(c.likely, j.run)
 	}
 	c.suspect = early && (restarted || t.age() < t.run.until)

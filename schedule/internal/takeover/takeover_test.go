@@ -159,6 +159,23 @@ func TestAReturningLeaderDoubtsACrontabOnlyLateInASecond(t *testing.T) {
 	}
 }
 
+func TestAReturningLeaderDoubtsALateCrontabAfterALossOfData(t *testing.T) {
+	t.Parallel()
+	for after, want := range map[time.Duration]Verdict{
+		5 * s: Usual, 5700 * ms: Lost, maxRun + 700*ms: Usual,
+	} {
+		r := newReplica()
+		r.run("a")
+		r.pass(2 * s)
+		r.Observe(r.now, "term", 10*s)
+		r.Learn([]Node{{Holder: "term", Since: tick + s}}, "term")
+		r.pass(after - 2*s)
+		if got := r.Check(r.ask("a")); got != want {
+			t.Errorf("%v after its run: got %d, want %d", after, got, want)
+		}
+	}
+}
+
 func TestAStandbyWaitsOnlyEarlyInASecond(t *testing.T) {
 	t.Parallel()
 	for after, want := range map[time.Duration]Verdict{s: Wait, 1240 * ms: Wait, 1250 * ms: Usual} {

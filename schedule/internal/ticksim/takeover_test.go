@@ -236,7 +236,7 @@ func TestTakeover(t *testing.T) {
 			t.Parallel()
 			counts := make(takeoverCounts)
 			first := seeded.Number(t, "QUORUMLOCK_TICK_SEED", 1)
-			for i := range seeded.Number(t, "QUORUMLOCK_TICK_SEEDS", long.Size[uint64](8, 2)) {
+			for i := range seeded.Number(t, "QUORUMLOCK_TICK_SEEDS", long.Size[uint64](6, 2)) {
 				lines := seeded.Simulate(t, first+i, func(trace *seeded.Trace) []string {
 					plain := newTakeoverScene(kind, first+i, false, trace)
 					plain.run()

@@ -127,22 +127,18 @@ func (s *takeoverScene) ranBefore(c gocronCall) bool {
 	})
 }
 
-// seemsQueued reports whether a leader's call follows another replica's run, and is either late or
-// the first call since its own last run.
+// seemsQueued reports whether a leader has had an earlier term, and the call is either late or its
+// first since the runs of that term.
 func (s *takeoverScene) seemsQueued(call gocronCall) bool {
-	var ranLast, otherRan bool
+	var ranEarlier, ranLast bool
+	began := s.termAt(call.asked).began
 	for _, c := range s.calls {
-		switch {
-		case c.answered > call.asked-guard/2:
-		case c.by != call.by:
-			otherRan = otherRan || c.err == nil
-		case c.err == nil:
-			ranLast, otherRan = true, false
-		default:
-			ranLast = false
+		if c.by == call.by && c.answered <= call.asked-guard/2 {
+			ranLast = c.err == nil && c.answered < began
+			ranEarlier = ranEarlier || ranLast
 		}
 	}
-	return otherRan && (ranLast || call.asked-call.at > guard/2)
+	return call.led && (ranLast || ranEarlier && call.asked-call.at > guard/2+s.skew)
 }
 
 // ranAlike reports whether this scene has the same run, on the same replica and at the same time.
