@@ -191,6 +191,10 @@ func (s *takeoverScene) excuseLoss(run gocronCall, plain *takeoverScene) string 
 			c.answered <= run.asked && run.asked-c.answered < guard/2 {
 			return "it may have been queued behind a call that had just waited in vain"
 		}
+		if s.kind == wrongClocks && c.err == nil && c.by == leader.after &&
+			tick.at%time.Second < guard/2 && c.at/time.Second == tick.at/time.Second {
+			return "the previous leader's fast clock had begun the same second"
+		}
 		if c.gocronTick == tick && c.by == leader.by && c.option && s.seemsQueued(c) {
 			return "a leader that had returned could not rule out an old tick in its queue"
 		}
