@@ -12,7 +12,10 @@ import (
 )
 
 func testSmallPool(f *fixture) {
-	f.limit(2)
+	f.limit(4) // the default of pgxpool
+	listener, err := f.db.Conn(f.ctx)
+	must(f.T, err)
+	defer listener.Close()
 	var wg sync.WaitGroup
 	for job := range f.load(jobs(16, point(1))) {
 		wg.Go(func() {

@@ -26,8 +26,8 @@ type Config struct {
 	Isolation pgx.TxIsoLevel
 }
 
-// New returns a store on pool, which must lead to the primary database. Ticks leave one of the
-// pool's connections for other queries, unless it has only one. The store needs no Close.
+// New returns a store on pool, which must lead to the primary database. Ticks take at most half of
+// the pool's connections, unless it has only one. The store needs no Close.
 //
 // New does not contact the database. Its error matches redlock.ErrInvalid.
 func New(pool *pgxpool.Pool, c Config) (*sqlcheckpoint.Store, error) {

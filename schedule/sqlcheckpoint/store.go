@@ -108,14 +108,14 @@ func (s *Store) CreateTable(ctx context.Context) error {
 }
 
 // MaxTransactions returns how many transactions the Store opens at once, or 0 if there is no limit.
-// A Scheduler starts no more ticks than that. If ticks had all connections of the pool, the source
-// would time out, and jobs that also query the pool would deadlock.
+// A Scheduler starts no more ticks than that. The limit is half of the pool, so that the source,
+// the service, and jobs that also query the pool still get connections.
 func (s *Store) MaxTransactions() int {
 	pool := s.db.Stats().MaxOpenConnections
 	if pool == 1 || s.dialect == SQLite {
 		return 1
 	}
-	return max(pool-1, 0)
+	return pool / 2
 }
 
 // explain wraps the error of one of the Store's own statements, and says whether the dialect or the
