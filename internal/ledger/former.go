@@ -1,6 +1,10 @@
 package ledger
 
-import "github.com/quorumlock/quorumlock/internal/script"
+import (
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+)
 
 // OtherSchedules returns the job's former schedules, for each node that knows any. A stored
 // schedule with another description is among them, but none of its ticks count until it is
@@ -19,4 +23,26 @@ func (r Snapshot) OtherSchedules(description string) (byNode [][]script.FormerSc
 		}
 	}
 	return byNode
+}
+
+// ScheduleReplaced reports whether a node shows that the job had another schedule after a time.
+// stopped means that all such nodes had the job's row as stopped when that schedule ended.
+func (r Snapshot) ScheduleReplaced(description string, after time.Time) (replaced, stopped bool) {
+	stopped = true
+	for _, j := range r.nodes {
+		switch {
+		case j == nil:
+		case j.ScheduleSince > 0 && j.Schedule.Description != description:
+			replaced, stopped = true, stopped && j.Stopped
+		case len(j.Former) > 0 && j.Former[0].Until > after.UnixMilli():
+			replaced, stopped = true, stopped && j.Former[0].Since == j.Former[0].Until // see former.lua
+		}
+	}
+	return replaced, replaced && stopped
+}
+
+// DataSince returns the time after which a majority of the nodes has lost no record of the job, or
+// the zero time. Unlike JobHistory.Since, it does not depend on the stored schedule.
+func (r Snapshot) DataSince() time.Time {
+	return timeOf(r.majority(func(j *script.Job) int64 { return j.Since.Milliseconds() }))
 }

@@ -215,6 +215,8 @@ func (v view) headline(problems, incidents, local, paused int) string {
 		return "The source has " + count(len(v.rows.FutureSince), "row") + " whose Since is in the future"
 	case v.isLoading():
 		return "Loading the jobs from the source"
+	case slices.ContainsFunc(v.jobs, func(j *job) bool { return j.owedUnknown }):
+		return "Owed ticks are not known: the checkpoints have not been loaded"
 	case v.stale && v.readAt.IsZero():
 		return "The history has not been read yet"
 	case v.stale:

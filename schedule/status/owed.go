@@ -199,7 +199,9 @@ func (j *job) mayRerun(t ledger.TickStatus) bool {
 var owedGauges = []gauge[*job]{
 	{"quorumlock_job_owed_ticks",
 		"Due ticks of WithExactlyOnce that have not committed, counted up to 1000.",
-		func(j *job) (float64, bool) { return float64(j.OwedTicks) * bit(j.owes()), true }},
+		func(j *job) (float64, bool) { // a 0 ends the alert JobOwesTicks for all replicas
+			return float64(j.OwedTicks) * bit(j.owes()), j.owes() || !j.owedUnknown
+		}},
 	{"quorumlock_job_owed_time_seconds", "Unix time at which the oldest owed tick became due.",
 		func(j *job) (float64, bool) {
 			since, _ := unix(j.OwedSince)

@@ -54,6 +54,33 @@ func TestOwedTicksAreShownWithTheirError(t *testing.T) {
 	})
 }
 
+func TestAReplicaWithoutItsCheckpointsClaimsNothing(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		store := checkpointtest.New()
+		start := func() *schedule.Scheduler {
+			r := f.replica("web-1", schedule.WithCheckpoints(store))
+			r.add("bill", "*/10 * * * *", takes(0, nil), schedule.WithExactlyOnce())
+			r.Start()
+			return r.Scheduler
+		}
+		start()
+		f.until("00:01:00")
+		store.Fail(errors.New("connection refused"))
+		early := start()
+		f.until("00:02:00")
+		get(f, status.Page(early), "/").says("Owed ticks are not known").lacks("on time")
+		get(f, status.Metrics(early), "/").lacks("job_owed_ticks{")
+		f.until("00:15:00")
+		late := start()
+		f.until("00:21:00")
+		get(f, status.Page(late), "/").says("2 ticks, since 00:10")
+		get(f, status.Metrics(late), "/").has(`job_owed_ticks{quorumlock_job_name="bill"} 2`)
+		store.Fail(nil)
+		f.until("00:23:00")
+		get(f, status.Metrics(late), "/").has(`job_owed_ticks{quorumlock_job_name="bill"} 0`)
+	})
+}
+
 func TestSkipNeedsControlsAndAConfirmation(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		s := f.blockedReplica(checkpointtest.New()).Scheduler

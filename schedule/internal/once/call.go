@@ -1,6 +1,7 @@
 package once
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,6 +82,13 @@ func (j *Job) commit(ctx context.Context, from Checkpoint, r Run) (called bool, 
 	if err != nil {
 		return false, err
 	}
+	if p.splitsPeriod(from) && previous.Equal(from.Done) {
+		read, err := j.readHistory(ctx)
+		if err != nil || !read.Answered() {
+			return false, cmp.Or(err, errNoQuorum)
+		}
+		previous = p.periodStart(previous, read.Runs().All)
+	}
 	to := p.keepBackfill(from, p.through(r.At), j.now())
 	called, err = transact(ctx, j.driver.config.Store, j.name, from, to,
 		func(ctx context.Context) error {
@@ -108,7 +116,8 @@ func (j *Job) CheckRequest(ctx context.Context, at time.Time, manual bool) error
 // admit returns where the period of a run starts, or why the run may not move the checkpoint.
 func (j *Job) admit(p plan, c Checkpoint, r Run) (previous time.Time, err error) {
 	previous, hasJob := p.previous(c), j.config.Host.HasJob
-	if r.Manual && !r.At.After(previous) && !p.dropsTicks(c) && !hasJob(p.isOldName) {
+	if r.Manual && !r.At.After(previous) && !p.dropsTicks(c) && p.enabledAt(c).IsZero() &&
+		!hasJob(p.isOldName) {
 		previous = p.ended(c) // the time before WithStartAt belongs to no other job
 	}
 	switch oldest, allowed := p.oldest(c), p.allows(c, r.At, r.Manual); {

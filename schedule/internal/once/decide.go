@@ -36,6 +36,7 @@ const (
 	setNext                   // store the oldest tick as Next, so that it is owed after a restart
 	adopt                     // move the checkpoint past ticks that ran without it
 	enable                    // move the checkpoint to the Since of a row that is enabled again
+	merge                     // raise Next to the first tick after an edit, and keep Done
 	awaitClock                // the nodes' clocks are far ahead of this machine's
 	awaitResume               // the job is paused
 	awaitPlain                // see plainHeadStart
@@ -43,32 +44,35 @@ const (
 	run
 )
 
+// movesOnly reports whether the action moves the checkpoint although no tick may be due.
+func (a action) movesOnly() bool { return a == setNext || a == enable || a == merge }
+
 // A decision is an action with its arguments.
 type decision struct {
 	action action
 	at     time.Time  // the oldest tick that is not done
-	to     Checkpoint // for setNext, adopt and enable
+	to     Checkpoint // for an action that moves the checkpoint
 }
 
 // decide returns what to do next. It is pure.
 func decide(f facts) decision {
 	p, c := f.plan, f.checkpoint
 	d := decision{action: run, at: p.oldest(c)}
-	due, ran, since := p.due(d.at), f.ranPlain(d.at), wholeMs(p.since)
-	switch lapsed := p.firstLapsed(c, d.at); {
-	case !lapsed.IsZero():
-		// The job then looks like one that was absent, whose Since or WithStartAt leaves a gap.
+	due, ran, since := p.due(d.at), f.ranPlain(d.at), p.enabledAt(c)
+	switch lapsed := p.firstLapsed(c); {
+	case since.After(f.now):
+		d.action = rest // that Since may still be corrected
+	case !since.IsZero():
+		d.action, d.to = enable, p.startingAt(Checkpoint{Next: d.at}, since)
+	case lapsed.Before(p.spec.Bounds.StartAt):
+		// The job then looks like one whose WithStartAt gives up owed ticks.
 		d.action, d.to = setNext, Checkpoint{c.Done, lapsed}
-	case d.at.Before(c.Next), !c.Next.After(c.Done) && !d.at.Equal(c.Next):
+	case d.at.Before(c.Next), c.Next.Before(c.Done):
 		// The earliest Next wins, so replicas with two schedules do not fight over it.
 		// The second case repairs a checkpoint that an operator has edited.
-		d.action, d.to = setNext, p.keepBackfill(c, Checkpoint{c.Done, d.at}, f.now)
-	case p.isReplacedByEdit(c, d.at):
-		// Next rises only here. A replica that starts later would take the edit for an absence.
 		d.action, d.to = setNext, Checkpoint{c.Done, d.at}
-	case p.enabled && c.Done.Before(since.Add(-ms)) && !since.After(earlier(d.at, f.now)):
-		// If no tick was due while the row was absent, other replicas would take this for an edit.
-		d.action, d.to = enable, p.startingAt(Checkpoint{Next: d.at}, since)
+	case p.isReplacedByEdit(c, d.at):
+		d.action, d.to = merge, Checkpoint{c.Done, d.at}
 	case due.After(f.now):
 		d.action = rest
 	case isAhead(due, f.localNow):
@@ -112,7 +116,8 @@ func (f facts) ranPlain(from time.Time) (through time.Time) {
 	p := f.plan
 	for _, r := range f.runs {
 		switch at := p.scheduledTime(r); {
-		case r.Manual, !at.After(f.checkpoint.Done), at.Before(from) && !p.isTick(at):
+		case r.Manual, !at.After(f.checkpoint.Done):
+		case at.Before(from) && !p.isTick(at) && !at.Before(p.earliest()):
 		case r.HasCheckpoint, r.Status == ledger.StatusSkipped:
 			if at.Equal(from) || !through.IsZero() {
 				return through

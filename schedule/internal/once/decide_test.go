@@ -64,12 +64,16 @@ func TestDecide(t *testing.T) {
 		"in a backoff":               {tried(20, 46), do(backOff, 20)},
 		"after a backoff":            {tried(20, 45), do(run, 20)},
 		"another tick's backoff":     {tried(10, 46), do(run, 20)},
-		"a later Since drops ticks":  {func(f *facts) { f.plan.since = minute(30) }, do(run, 30)},
 		"new times keep a backlog":   {stored(minute(3), minute(23)), do(run, 30)},
 		"new times do not reach back": {stored(minute(3), minute(63)),
 			decision{setNext, minute(40), Checkpoint{minute(3), minute(40)}}},
 		"an operator has skipped a tick": {stored(minute(20).Add(ms), minute(20)),
 			decision{setNext, minute(30), Checkpoint{minute(20).Add(ms), minute(30)}}},
+		"a later Since leaves no gap": {func(f *facts) { f.plan.since = minute(25) },
+			decision{merge, minute(30), Checkpoint{minute(10), minute(30)}}},
+		"unless the row was absent": {
+			func(f *facts) { f.plan.since, f.plan.enabled = minute(25), minute(25) },
+			decision{enable, minute(30), Checkpoint{minute(25), minute(30)}}},
 		"the schedule has ended": {func(f *facts) { f.plan.spec.Bounds.StopAt = minute(20) },
 			decision{action: rest, at: gocronx.Never}},
 

@@ -30,5 +30,6 @@
 // tick of a backlog that directly follows the replica's own commit.
 //
 // A period starts where the last one ended (plan.previous). Only Job.move and Job.commit can leave
-// a gap in a stored checkpoint, and both log the gap before they commit.
+// a gap in a stored checkpoint, and both log the gap before they commit. A row's Since leaves a gap
+// only on evidence that the row was absent (plan.enabledAt).
 package once

@@ -213,6 +213,9 @@ func (s *service) deploy() *schedule.Scheduler {
 	return s.start(1)
 }
 
+// wipe restarts the node without its data.
+func (s *service) wipe() { s.nodes.Node(0).Stop(); s.nodes.Node(0).StartEmpty() }
+
 // definePlain adds a job without WithExactlyOnce.
 func (s *service) definePlain(
 	name string, when gocron.JobDefinition, opts ...schedule.JobOption,

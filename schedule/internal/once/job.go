@@ -1,6 +1,7 @@
 package once
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -40,9 +41,11 @@ type JobConfig struct {
 	Timeout time.Duration // of a run
 }
 
-// An Origin is what a replica has seen of a row before its Since. It is zero for other jobs.
+// An Origin is what a replica has seen of a row before its Since. It is zero for other jobs, and if
+// the replica has seen nothing that explains the Since.
 type Origin struct {
 	Edited  *Job // the row's job before an edit, which gives up no period
+	Invalid bool // the row was present, but invalid
 	Enabled bool // the row was absent
 }
 
@@ -56,8 +59,9 @@ type Job struct {
 	group  int   // see idleGroups
 	stop   sync.Once
 
-	former  *plan       // see plan
-	enabled atomic.Bool // see plan
+	former  *plan                     // see plan
+	enabled atomic.Pointer[time.Time] // see plan; nil once the checkpoint has reached it
+	unseen  bool                      // the Origin is zero
 
 	surprises   surprises
 	unexplained atomic.Pointer[time.Time] // a commit that a load has found; see loop.explainMove
@@ -69,7 +73,7 @@ type Job struct {
 	reported  lastReport
 
 	mu      sync.Mutex // guards the fields below
-	copy    Checkpoint // may be out of date
+	copy    Checkpoint // may be out of date; until loaded, see assumeReported
 	loaded  bool
 	problem problem
 	counted count
@@ -78,22 +82,40 @@ type Job struct {
 
 // NewJob returns a Job whose loop has not started.
 func (d *Driver) NewJob(config JobConfig, origin Origin) *Job {
-	j := &Job{driver: d, config: config, name: config.Claimer.Job, group: d.idle.join()}
-	j.enabled.Store(origin.Enabled)
-	// A Since in the future suspends the row, and an earlier one drops nothing.
-	if old, since := origin.Edited, config.Since; old != nil && !since.IsZero() &&
-		!since.Before(old.config.Since) && !isAhead(since, j.now()) {
-		j.former = new(old.plan())
-		if stop := j.former.stop(); !stop.IsZero() && stop.Before(since) &&
-			!config.Spec.HasEnded(since) {
-			j.enabled.Store(true) // a row that has ended counts as absent
-		}
-		if c, loaded := old.checkpoint(); loaded && !c.owesBefore(j.former.earliest()) {
-			j.former.former = nil // no tick of the schedules before it is owed
-		}
+	j := &Job{driver: d, config: config, name: config.Claimer.Job, group: d.idle.join(),
+		unseen: origin == Origin{}}
+	switch {
+	case config.Since.IsZero():
+	case origin.Enabled:
+		j.setEnabled(config.Since)
+	case origin.Edited != nil:
+		j.inherit(origin.Edited)
 	}
 	return j
 }
+
+// inherit takes over what the row's job knew before an edit.
+func (j *Job) inherit(old *Job) {
+	p, since, now := old.plan(), j.config.Since, j.now()
+	switch stop := p.stop(); {
+	case !stop.IsZero() && stop.Before(since) && !j.config.Spec.HasEnded(since):
+		j.setEnabled(since) // a row that has ended counts as absent
+	case p.enabled.After(now):
+		j.setEnabled(since)
+	case !p.enabled.IsZero():
+		j.setEnabled(earlier(p.enabled, since))
+	}
+	// A Since in the future suspends the row's ticks, and an earlier one drops none.
+	if since.Before(p.since) || isAhead(since, now) {
+		return
+	}
+	if c, loaded := old.checkpoint(); loaded && !c.owesBefore(p.earliest()) {
+		p.former = nil // no tick of the schedules before it is owed
+	}
+	j.former = &p
+}
+
+func (j *Job) setEnabled(since time.Time) { j.enabled.Store(new(wholeMs(since))) }
 
 // Start starts the job's loop. It does nothing after Start or Stop, and does not block.
 func (j *Job) Start() {
@@ -117,7 +139,7 @@ func (j *Job) plan() plan {
 	d, c := j.driver, &j.config
 	return plan{spec: c.Spec, delay: c.Delay, since: c.Since, firstUse: d.firstUseTime(),
 		added: later(d.config.Clock.At(c.Added), d.startTime()), former: j.former,
-		enabled: j.enabled.Load()}
+		enabled: *cmp.Or(j.enabled.Load(), &time.Time{})}
 }
 
 func (j *Job) peek(ctx context.Context, at time.Time) roster.Sighting {

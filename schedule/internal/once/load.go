@@ -1,6 +1,7 @@
 package once
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -16,14 +17,14 @@ const historyPatience = 30 * time.Second
 
 var errNoQuorum = errors.New("too few nodes answer")
 
-// checkpoint returns the copy. Before the first load, it returns the checkpoint of a new job.
+// checkpoint returns the copy. Before the first load, it returns an estimate.
 func (j *Job) checkpoint() (c Checkpoint, loaded bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if !j.loaded {
+	if !j.loaded && j.copy.Next.IsZero() {
 		return j.plan().initial(), false
 	}
-	return j.copy, true
+	return j.copy, j.loaded
 }
 
 func (j *Job) remember(c Checkpoint) {
@@ -35,8 +36,8 @@ func (j *Job) remember(c Checkpoint) {
 // setCopy replaces the copy. The caller holds j.mu.
 func (j *Job) setCopy(c Checkpoint) {
 	j.copy, j.loaded = c, true
-	if !c.Done.Before(wholeMs(j.config.Since).Add(-ms)) {
-		j.enabled.Store(false) // from now on, an earlier checkpoint is a backfill
+	if since := j.enabled.Load(); since != nil && !c.Done.Before(since.Add(-ms)) {
+		j.enabled.Store(nil) // from now on, an earlier checkpoint is a backfill
 	}
 }
 
@@ -55,6 +56,11 @@ func (j *Job) load(ctx context.Context) (c Checkpoint, err error) {
 	asked := j.now()
 	if c, err = j.driver.loads.ask(ctx, loadRequest{j.name, initial}); err != nil {
 		return c, err
+	}
+	if !loaded {
+		if err := j.checkAbsence(ctx, p, c); err != nil {
+			return c, err
+		}
 	}
 	defer j.copyAsOf.Store(asked.UnixMilli())
 	switch j.update(known, c); {
@@ -84,24 +90,78 @@ func (j *Job) update(known, c Checkpoint) {
 	j.setCopy(c)
 }
 
+// checkAbsence asks the nodes about a row whose Since leaves out an owed tick, unless this replica
+// has seen the reason.
+func (j *Job) checkAbsence(ctx context.Context, p plan, c Checkpoint) error {
+	if !j.unseen || !c.owesBefore(p.earliest()) || p.isBackfilling(c) {
+		return nil
+	}
+	read, err := j.readHistory(ctx)
+	if err != nil || !read.Answered() {
+		return cmp.Or(err, errNoQuorum)
+	}
+	if p.wasAbsent(c, read, j.config.Ticks.Recorder.Description()) {
+		j.setEnabled(p.since)
+	}
+	return nil
+}
+
 // firstCheckpoint returns what to store if the job has no checkpoint yet. It may read the nodes.
 func (j *Job) firstCheckpoint(ctx context.Context, p plan) (Checkpoint, error) {
-	c := p.initial()
-	if err := j.driver.checkClock(p.added); err != nil || !p.original().startsWhenStored() {
+	c, isOpen := p.initial(), p.original().startsWhenStored()
+	if err := j.driver.checkClock(p.added); err != nil || p.spec.IsOneTime() || !p.enabled.IsZero() {
 		return c, err
 	}
 	// Most jobs have committed their last tick, and a peek shows that at little cost.
-	if last := p.floor(c.Done); !last.IsZero() && ledger.HasCheckpoint(j.peek(ctx, last).Owner) {
-		return p.startingAt(c, last), nil
+	last := p.floor(p.original().added.Add(-p.delay))
+	if !last.IsZero() && ledger.HasCheckpoint(j.peek(ctx, last).Owner) {
+		if isOpen {
+			c = p.startingAt(c, last)
+		}
+		return c, nil
 	}
 	read, err := j.readHistory(ctx)
-	if err != nil {
+	switch {
+	case err != nil:
 		return c, err
-	}
-	if !read.Answered() && j.now().Sub(p.added) < historyPatience {
+	case !read.Answered() && j.now().Sub(p.added) < historyPatience:
 		return c, errNoQuorum
+	case isOpen:
+		return p.continuing(c, read.Runs().All), nil
 	}
-	return p.continuing(c, read.Runs().All), nil
+	if last = p.lastPlainTick(read.Runs().All); last.IsZero() {
+		return c, nil
+	}
+	// The job gains the option. The ticks before its last one were run, or left out.
+	if had := p.unbounded().through(last); had.owesBefore(p.earliest()) &&
+		p.wasAbsent(had, read, j.config.Ticks.Recorder.Description()) {
+		return c, nil
+	}
+	return Checkpoint{p.past(last).Done, later(c.Next, p.after(last))}, nil
+}
+
+// assumeReported is called after a failed load. If the job has no copy yet, it takes the oldest
+// owed tick from the nodes. Otherwise a new replica would report less than the others have.
+func (j *Job) assumeReported(ctx context.Context) {
+	j.mu.Lock()
+	hasCopy := !j.copy.Next.IsZero()
+	j.mu.Unlock()
+	if hasCopy {
+		return
+	}
+	read, err := j.readHistory(ctx)
+	if err != nil || !read.Answered() {
+		return
+	}
+	c := j.plan().initial()
+	if oldest := read.Owed().Oldest; !oldest.IsZero() {
+		c = Checkpoint{oldest.Add(-ms), oldest}
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if !j.loaded {
+		j.copy = c
+	}
 }
 
 // awaitsSince reports whether the job is a new row whose Since is in the future. A checkpoint would

@@ -67,8 +67,7 @@ func (l *loop) step(ctx context.Context) time.Time {
 	}
 	l.justRead = false
 	l.explainMove(ctx)
-	isNew := d.action != rest && d.action != setNext && d.action != enable &&
-		!d.at.Equal(l.attempts.at)
+	isNew := d.action != rest && !d.action.movesOnly() && !d.at.Equal(l.attempts.at)
 	if isNew {
 		l.attempts, l.foundAt = attempts{at: d.at}, f.now
 	}
@@ -105,7 +104,7 @@ func (l *loop) act(ctx context.Context, f facts, d decision) time.Time {
 	case rest:
 		l.announced = false
 		return l.rest(ctx, f, d.at)
-	case setNext, adopt, enable:
+	case setNext, adopt, enable, merge:
 		return l.moveTo(ctx, f.checkpoint, d)
 	case awaitClock:
 		l.noteProblem(d.at, ledger.OwedByNodes, errClock.Error())
@@ -137,9 +136,23 @@ func (l *loop) moveTo(ctx context.Context, from Checkpoint, d decision) time.Tim
 	case enable:
 		l.warn("schedule: row is enabled again, and no tick covers the time before its Since;"+
 			" backfill it if it is needed", "from", p.ended(from), "through", p.ended(d.to))
+	case merge:
+		l.logMerge(p, from, d.at)
 	}
 	l.justRead = true
 	return atOnce
+}
+
+// logMerge warns of the scheduled times that a row's Since has left out. next is its next tick.
+func (l *loop) logMerge(p plan, c Checkpoint, next time.Time) {
+	switch {
+	case !next.Before(gocronx.Never) && p.holdsBackTick(c.Done):
+		l.warnOfDrop(c.Next, p.ended(c), p.floor(p.since))
+	case next.Before(gocronx.Never) && p.former == nil:
+		l.warn("schedule: ticks before the row's Since do not run, and its next period covers their"+
+			" time; correct that tick's results if the row was disabled meanwhile",
+			"previous", p.ended(c), "at", next)
+	}
 }
 
 // rest is the step of a job whose next tick is not due.
@@ -155,9 +168,6 @@ func (l *loop) rest(ctx context.Context, f facts, next time.Time) time.Time {
 		end = later(end, f.plan.stop())
 	}
 	if !next.Before(gocronx.Never) && f.now.Sub(end) > retireDelay {
-		if p, c := f.plan, f.checkpoint; !p.enabledAt(c).IsZero() { // no run follows to log this
-			l.warnOfDrop(c.Next, p.ended(c), p.floor(f.now))
-		}
 		l.Stop()
 		l.config.Host.Retire()
 	}
@@ -196,6 +206,8 @@ func (l *loop) reload(ctx context.Context) bool {
 	_, err := l.load(ctx)
 	if err == errClock || err == errNoQuorum {
 		l.noteProblem(l.plan().initial().Next, ledger.OwedByNodes, err.Error())
+	} else if err != nil {
+		l.assumeReported(ctx)
 	}
 	l.reloadAt, l.delayed = l.driver.idle.nextLoad(l.group, l.now()), false
 	return err == nil

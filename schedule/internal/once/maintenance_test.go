@@ -10,7 +10,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
 )
 
-// These tests follow the steps under "Maintenance" in docs/exactly-once.md.
+// These tests follow the recipes of docs/exactly-once.md.
 
 func TestRenameContinuesThePeriods(t *testing.T) {
 	for name, deployed := range map[string]float64{"early": 13, "in the last period": 25} {
@@ -280,6 +280,89 @@ func TestBackfillRepeatsTheRunsOfARollback(t *testing.T) {
 				if c, _ := s.store.Load().Get("bill"); !c.Next.Equal(minute(60)) {
 					s.Errorf("got %v after the backfill, want the next tick", c)
 				}
+			})
+		})
+	}
+}
+
+func TestBackfillStartsWithAWholePeriod(t *testing.T) {
+	for name, c := range map[string]struct {
+		done, next time.Time
+		want       string
+	}{
+		"between ticks":      {minute(13), minute(13).Add(time.Millisecond), "10-20 20-30"},
+		"just before a tick": {minute(20).Add(-time.Millisecond), minute(20), "10-20 20-30"},
+		"after Since":        {minute(7), minute(7).Add(time.Millisecond), "5-10 10-20 20-30"},
+		"before Since":       {minute(-7), minute(-7).Add(time.Millisecond), "5-10 10-20 20-30"},
+		"from an exact time": {minute(13), minute(13), "13-20 20-30"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(s *service) {
+				until(5)
+				s.putRow(every(10))
+				s.start(2)
+				until(21)
+				s.store.Load().Set("bill", schedule.Checkpoint{Done: c.done, Next: c.next})
+				until(32)
+				s.wantPeriods("bill", "5-10 10-20 "+c.want)
+			})
+		})
+	}
+}
+
+func TestBackfillKeepsThePeriodOfAManualRun(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.define(s.added, "bill", every(10), nil)
+		s.start(1)
+		until(12)
+		manual, err := schedule.Trigger(s.Context(), s.operator, "bill")
+		s.must(err)
+		until(21)
+		s.backfill(15)
+		until(32)
+		if got := s.callsOf("bill"); len(got) != 5 || !got[3].Previous.Equal(manual.At) {
+			s.Errorf("got %v, want the backfill to start at the manual run", got)
+		}
+	})
+}
+
+func TestRowGainsTheOptionAfterItsLastTick(t *testing.T) {
+	pause := func(s *service) {
+		s.must(schedule.Pause(s.Context(), s.operator, "bill", ""))
+		until(42)
+		s.must(schedule.Resume(s.Context(), s.operator, "bill"))
+	}
+	for name, c := range map[string]struct {
+		meanwhile func(*service)
+		since     time.Time
+		want      string
+	}{
+		"of an earlier pause": {func(s *service) { pause(s); until(51) }, minute(1), "50 50-60"},
+		"of a pause":          {pause, minute(1), "40-50 50-60"},
+		"before an outage": {func(s *service) { s.stop(); until(42) }, minute(1),
+			"20-30 30-40 40-50 50-60"},
+		"before a new Since": {func(*service) { until(25) }, minute(25), "20-30 30-40 40-50 50-60"},
+		"unless it was absent": {func(s *service) { s.stop(); until(45) }, minute(45),
+			"45-50 50-60"},
+		"that only Since knows": {func(s *service) { s.wipe(); until(25) },
+			minute(20).Add(time.Millisecond), "20-30 30-40 40-50 50-60"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(s *service) {
+				s.start(1)
+				until(1)
+				s.define(s.rows, "bill", every(10), nil)
+				s.editRow(func(row *schedule.Job) { row.Options = nil })
+				s.must(schedule.Refresh(s.Context(), s.operator))
+				until(22)
+				c.meanwhile(s)
+				s.define(s.rows, "bill", every(10), nil)
+				s.editRow(func(row *schedule.Job) { row.Since = c.since })
+				s.must(schedule.Refresh(s.Context(), s.operator))
+				time.Sleep(time.Minute)
+				s.start(1)
+				until(61)
+				s.wantPeriods("bill", "10 20 "+c.want)
 			})
 		})
 	}

@@ -1,6 +1,7 @@
 package once
 
 import (
+	"context"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
@@ -75,6 +76,38 @@ func (j *Job) Owed() Owed {
 		owed.Cause, owed.Error = j.problem.cause, j.problem.text
 	}
 	return owed
+}
+
+// KnowsOwed reports whether Owed rests on the stored checkpoint. It does not block.
+func (j *Job) KnowsOwed() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.loaded || isAhead(j.config.Since, j.now()) // see awaitsSince
+}
+
+// WarnIfAbandoned warns if the job of a row that is gone owes ticks. It may block while it reads
+// the nodes, because the copy can lack a commit, such as that of a reminder that deletes its row.
+func (j *Job) WarnIfAbandoned(ctx context.Context) {
+	owed := j.Owed()
+	if owed.Ticks == 0 {
+		return
+	}
+	read, err := j.readHistory(ctx)
+	if err != nil {
+		return
+	}
+	if read.Answered() {
+		stored := read.Owed()
+		owed.Oldest, owed.Ticks = stored.Oldest, stored.Ticks
+		if first := read.Runs().Find(owed.Oldest); owed.Ticks == 1 &&
+			first.Status != ledger.StatusFailed && !first.Began.IsZero() {
+			return // that run may still commit
+		}
+	}
+	if owed.Ticks > 0 {
+		j.warn("schedule: row was deleted or became invalid while it owed ticks; to run them, restore"+
+			" it with the same Since", "first", owed.Oldest, "owed", owed.Ticks)
+	}
 }
 
 // FailureAttrs returns the attributes for the log line of an attempt that has just failed. It

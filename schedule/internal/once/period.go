@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
-	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
@@ -97,10 +96,24 @@ func (p plan) continuing(c Checkpoint, runs []ledger.Run) Checkpoint {
 	return c
 }
 
+// lastPlainTick returns the newest tick that replicas without checkpoints have run, or have left
+// out on purpose. It is zero if there is none since WithStartAt, or if a checkpoint was used later.
+func (p plan) lastPlainTick(runs []ledger.Run) time.Time {
+	for _, r := range slices.Backward(runs) {
+		switch at := p.scheduledTime(r); {
+		case r.HasCheckpoint, at.Before(p.spec.Bounds.StartAt):
+			return time.Time{}
+		case !r.Manual && r.Status != ledger.StatusMissed:
+			return at
+		}
+	}
+	return time.Time{}
+}
+
 // scheduledTime returns the time of a run without the spread, which replicas without checkpoints
 // add to it.
 func (p plan) scheduledTime(r ledger.Run) time.Time {
-	if base := r.At.Add(-p.delay); !r.HasCheckpoint && p.isTick(base) {
+	if base := r.At.Add(-p.delay); !r.HasCheckpoint && p.spec.Has(base) {
 		return base
 	}
 	return r.At
@@ -137,29 +150,6 @@ func (p plan) original() plan {
 	return p
 }
 
-// enabledAt returns the row's Since if that gives up a time of the present schedule, or else zero.
-// A Since that only follows ticks of another schedule belongs to an edit, which leaves no gap.
-func (p plan) enabledAt(c Checkpoint) time.Time {
-	o := p.original()
-	if limit := o.earliest(); c.owesBefore(limit) && p.floor(limit.Add(-ms)).After(c.Done) {
-		return wholeMs(o.since)
-	}
-	return time.Time{}
-}
-
-// firstLapsed returns the first scheduled time that Since or WithStartAt leaves out when a job is
-// renewed after its last tick, or zero. A replica that saw the renewal knows more; see NewJob.
-func (p plan) firstLapsed(c Checkpoint, oldest time.Time) time.Time {
-	if c.Next.Before(gocronx.Never) || !oldest.Before(gocronx.Never) || p.spec.IsOneTime() {
-		return time.Time{}
-	}
-	first := plan{spec: p.spec.WithoutStart()}.after(c.Done)
-	if first.Before(p.spec.Bounds.StartAt) || p.former == nil && first.Before(p.earliest()) {
-		return first
-	}
-	return time.Time{}
-}
-
 // stop returns the WithStopAt of a recurring job, or zero.
 func (p plan) stop() time.Time {
 	if p.spec.IsOneTime() {
@@ -191,11 +181,11 @@ func (p plan) dropsTicks(c Checkpoint) bool {
 	return c.owesBefore(later(p.original().earliest(), p.spec.Bounds.StartAt))
 }
 
-// isReplacedByEdit reports whether the checkpoint owes ticks before the row's Since, and the edits
-// that this replica has seen have replaced all of them.
+// isReplacedByEdit reports whether the checkpoint owes ticks before the row's Since, and this
+// replica knows of none that the row has kept.
 func (p plan) isReplacedByEdit(c Checkpoint, oldest time.Time) bool {
-	return c.owesBefore(p.earliest()) && !oldest.Before(p.earliest()) && !p.dropsTicks(c) &&
-		!p.isBackfilling(c)
+	return c.owesBefore(p.earliest()) && !oldest.Before(p.earliest()) &&
+		!c.owesBefore(p.spec.Bounds.StartAt) && !p.isBackfilling(c)
 }
 
 // previous returns where the next period starts. It differs from ended only if Since or WithStartAt
@@ -207,8 +197,39 @@ func (p plan) previous(c Checkpoint) time.Time {
 	if awaitsStart || c.owesBefore(startAt) {
 		start = later(start, p.floor(startAt.Add(-ms)))
 	}
-	if since := p.enabledAt(c); since.After(start) {
+	since := p.enabledAt(c)
+	// A backfill does not reach before Since. A former Since on a tick only looks like a backfill.
+	if o := p.original(); c.isBackfill() && !p.spec.Has(c.Next) && o.holdsBackTick(c.Done) {
+		since = wholeMs(o.since)
+	}
+	if since.After(start) {
 		start = earlier(since, p.oldest(c).Add(-ms))
 	}
 	return start
+}
+
+// holdsBackTick reports whether the row's Since leaves out a scheduled time after t.
+func (p plan) holdsBackTick(t time.Time) bool {
+	return !p.since.IsZero() && p.floor(p.earliest().Add(-ms)).After(t)
+}
+
+// splitsPeriod reports whether an operator has asked for all ticks after a time that is no tick. A
+// Next that equals Done asks for a period from exactly that time instead.
+func (p plan) splitsPeriod(c Checkpoint) bool {
+	return c.Next.Sub(c.Done) == ms && p.isBackfilling(c) && !p.spec.IsOneTime() &&
+		!p.spec.Has(c.Done)
+}
+
+// periodStart returns the start of the period that contains t.
+func (p plan) periodStart(t time.Time, runs []ledger.Run) time.Time {
+	start := p.floor(t)
+	for _, r := range slices.Backward(runs) {
+		if r.HasCheckpoint && r.Status == ledger.StatusDone && !r.At.After(t) && !r.At.Before(start) {
+			return r.At // it may be a manual run, or a tick of a former schedule
+		}
+	}
+	if start.IsZero() {
+		return t
+	}
+	return later(start, earlier(wholeMs(p.since), t))
 }

@@ -36,7 +36,7 @@ type plan struct {
 	added    time.Time     // since when this replica has been running with this schedule
 	firstUse time.Time     // of the store
 	former   *plan         // of the row before an edit that this replica has seen, or nil
-	enabled  bool          // the row was seen absent, and its checkpoint has not reached since
+	enabled  time.Time     // the Since with which the row has returned, or zero; see absence.go
 }
 
 // earliest returns the first scheduled time that the row's Since allows.
@@ -110,7 +110,10 @@ func (p plan) start(done time.Time) time.Time {
 
 // oldest returns the oldest tick that is not done. It precedes c.Next only if the times are new.
 func (p plan) oldest(c Checkpoint) time.Time {
-	done := later(c.Done, p.enabledAt(c).Add(-ms))
+	return p.oldestAfter(c, later(c.Done, p.enabledAt(c).Add(-ms)))
+}
+
+func (p plan) oldestAfter(c Checkpoint, done time.Time) time.Time {
 	return p.after(later(done, earlier(p.start(c.Done), c.Next.Add(-ms))))
 }
 

@@ -20,7 +20,7 @@ type Host[R any] interface {
 	// Keep gets a valid row that is unchanged.
 	Keep(row R)
 	// Stop gets the name of a row that is invalid or deleted. Deleted follows for the latter.
-	Stop(name string)
+	Stop(name string, invalid bool)
 	Deleted(name string)
 	// Since returns the Since that applies to a row that Put has accepted, or zero.
 	Since(row R) time.Time
@@ -140,7 +140,7 @@ func (t *table[R]) applyRow(call uint64, name string, rows []R, i int) {
 			t.audit.rowDeleted()
 		}
 		t.audit.sinceChanged(name, time.Time{})
-		t.host.Stop(name)
+		t.host.Stop(name, false)
 		t.host.Deleted(name)
 		t.health.rowChanged(name, -1, nil, nil)
 	default:
@@ -152,7 +152,7 @@ func (t *table[R]) applyRow(call uint64, name string, rows []R, i int) {
 		if next.usable = err == nil; next.usable {
 			since = t.host.Since(rows[i])
 		} else {
-			t.host.Stop(name)
+			t.host.Stop(name, true)
 		}
 		t.audit.sinceChanged(name, since)
 		added := 1

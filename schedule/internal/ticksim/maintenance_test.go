@@ -23,6 +23,8 @@ type maintenance struct {
 	every    time.Duration
 	since    time.Time
 	disabled bool
+	enabled  time.Time                   // when it was last disabled or enabled
+	replaced map[time.Duration]time.Time // when it last had each interval
 
 	plainSince time.Time   // since when "switched" lacks the option, or zero
 	renames    []time.Time // the first tick of each name of "renamed"
@@ -81,18 +83,21 @@ func (db *database) endMaintenance() {
 
 func (db *database) edit() {
 	db.event("edits of a row")
+	db.since = time.Now()
+	db.replaced[db.every] = db.since
 	db.every = pick(db.rand, 30*time.Second, time.Minute, 90*time.Second)
-	db.renewSince()
+	// A replica may see only the last of several changes. It then finds a row that is enabled again,
+	// or a new Since with the same times. A failover can undo the commits of the last minute.
+	c, _ := db.store.Load().Get("edited")
+	if done := c.Done.Add(-time.Minute); db.enabled.After(done) || db.replaced[db.every].After(done) {
+		db.periods.allow("edited", db.since, db.since)
+	}
 }
 
 func (db *database) toggleRow() {
 	db.event("times when a row was disabled or enabled")
-	db.disabled = !db.disabled
-	db.renewSince()
-}
-
-func (db *database) renewSince() {
-	db.since = time.Now()
+	db.disabled, db.since = !db.disabled, time.Now()
+	db.enabled = db.since
 	db.periods.allow("edited", db.since, db.since)
 }
 
@@ -127,7 +132,7 @@ func (db *database) backfill() {
 	db.event("backfills")
 	kept := max(len(ticks)-db.rand.IntN(5), 1)
 	done := ticks[kept-1].At
-	db.store.Load().Set("edited", schedule.Checkpoint{Done: done, Next: done.Add(time.Millisecond)})
+	db.store.Load().Set("edited", schedule.Checkpoint{Done: done, Next: done})
 	db.commits["edited"], db.since = ticks[:kept], db.start
 }
 

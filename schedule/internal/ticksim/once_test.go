@@ -70,7 +70,8 @@ func (cl *cluster) runCheckpointed() []string {
 	db := &database{cluster: cl, periods: newPeriodChecker(), rand: cl.rand(databaseStream),
 		spread: time.Second, reminders: map[string]time.Time{}, commits: map[string][]schedule.Tick{},
 		loaded: map[string]bool{}, maintenance: maintenance{every: time.Minute, since: cl.start,
-			renames: []time.Time{cl.start.Add(time.Minute).Truncate(time.Minute)}}}
+			replaced: map[time.Duration]time.Time{},
+			renames:  []time.Time{cl.start.Add(time.Minute).Truncate(time.Minute)}}}
 	db.store.Store(checkpointtest.New())
 	cl.database, cl.from = db, cl.start
 	cl.outages = slices.DeleteFunc(cl.outages, func(f fault) bool { return f.to.After(db.end()) })

@@ -1,0 +1,147 @@
+package once_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// The row is done through minute 10, and owes the ticks at 20, 30 and 40. At minute 45 it gets a
+// new Since. No replica that saw this is left when the ticks can commit.
+func TestOnlyAnAbsenceGivesUpOwedPeriods(t *testing.T) {
+	typo := gocron.CronJob("typo", false)
+	put := func(s *service, when gocron.JobDefinition) {
+		if when == nil {
+			s.putRow(nil)
+		} else {
+			s.define(s.rows, "bill", when, takes(0, errBroken))
+			s.must(schedule.Refresh(s.Context(), s.operator))
+		}
+		time.Sleep(time.Minute)
+	}
+	for name, c := range map[string]struct {
+		change func(*service)
+		want   string
+	}{
+		"edited":           {func(s *service) { put(s, every(30)) }, "10-60"},
+		"to the same Next": {func(s *service) { put(s, every(20)) }, "10-60"},
+		"to the same times": {func(s *service) { s.stop(); put(s, every(10)) },
+			"10-50 50-60"},
+		"while no replica ran":  {func(s *service) { s.stop(); put(s, every(20)) }, "10-60"},
+		"before Redis is wiped": {func(s *service) { put(s, every(20)); s.stop(); s.wipe() }, "10-60"},
+		"invalid at first":      {func(s *service) { put(s, typo); put(s, every(20)) }, "10-60"},
+		"invalid until a deploy": {func(s *service) { put(s, typo); s.stop(); put(s, every(20)) },
+			"10-60"},
+		"invalid across a deploy": {
+			func(s *service) { put(s, typo); s.deploy(); until(57); put(s, every(10)) }, "10-60"},
+		"absent": {func(s *service) { put(s, nil); put(s, every(20)) }, "46-60"},
+		"absent, and then invalid": {
+			func(s *service) { put(s, nil); put(s, typo); put(s, every(20)) }, "47-60"},
+		"absent until a deploy": {func(s *service) { put(s, nil); s.stop(); put(s, every(20)) },
+			"46-60"},
+		"absent, with the same times": {
+			func(s *service) { put(s, nil); s.stop(); until(57); put(s, every(10)) }, "57-60"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(s *service) {
+				until(1)
+				s.define(s.rows, "bill", every(10), failsAt(20))
+				s.start(1)
+				until(45)
+				c.change(s)
+				s.stop()
+				fixed := s.rows["bill"]
+				s.define(s.rows, "bill", fixed.When, nil)
+				s.editRow(func(row *schedule.Job) { row.Since = fixed.Since })
+				s.start(2)
+				until(61)
+				s.wantPeriods("bill", "1-10 "+c.want)
+			})
+		})
+	}
+}
+
+func TestRowThatTheNodesHaveForgottenStartsAtItsSince(t *testing.T) {
+	for name, c := range map[string]struct {
+		every time.Duration
+		wiped bool
+		want  string
+	}{
+		"with the same times":    {10, false, "20005-20010"},
+		"but not with others":    {15, false, "10-20010"},
+		"nor if Redis was wiped": {10, true, "10-20010"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(s *service) {
+				until(1)
+				s.putRow(every(10))
+				s.start(1)
+				until(15)
+				if s.stop(); c.wiped {
+					s.wipe()
+				}
+				until(20005) // two weeks
+				s.define(s.rows, "bill", every(c.every), nil)
+				s.start(1)
+				until(20011)
+				s.wantPeriods("bill", "1-10 "+c.want)
+			})
+		})
+	}
+}
+
+func TestRowThatIsInvalidAtFirstKeepsItsOwedTicks(t *testing.T) {
+	inBubble(t, func(s *service) {
+		until(1)
+		s.define(s.rows, "bill", every(10), failsAt(20))
+		s.start(1)
+		until(35)
+		s.putRow(gocron.CronJob("typo", false))
+		until(36)
+		s.putRow(every(20))
+		until(45)
+		s.wantPeriods("bill", "1-10 10-20 20-40")
+	})
+}
+
+func TestEditDuringARollbackRepeatsNoPeriod(t *testing.T) {
+	inBubble(t, func(s *service) {
+		until(1)
+		s.putRow(every(10))
+		s.start(1)
+		until(15)
+		s.editRow(func(row *schedule.Job) { row.Options = nil })
+		until(35)
+		s.stop()
+		s.putRow(every(20))
+		s.start(1)
+		until(41)
+		s.wantPeriods("bill", "1-10 20 30 30-40")
+	})
+}
+
+func TestDeletedRowWarnsOnlyOfTicksThatItOwed(t *testing.T) {
+	inBubble(t, func(s *service) {
+		until(1)
+		s.define(s.rows, "bill", every(10), failsAt(20))
+		s.define(s.rows, "remind", gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(minute(5))),
+			func(ctx context.Context, tick schedule.Tick) error {
+				s.mu.Lock()
+				delete(s.rows, "remind")
+				s.mu.Unlock()
+				s.must(schedule.Refresh(ctx, s.operator))
+				return takes(3*time.Second, nil)(ctx, tick)
+			})
+		s.start(2)
+		until(45)
+		s.putRow(nil)
+		until(60)
+		s.wantCommits("remind", 5)
+		s.wantLog(0, `while it owed.*job=remind`)
+		s.wantLog(2, `WARN.*while it owed.*job=bill first=\S+00:20:00.000Z owed=3`) // on each replica
+	})
+}
