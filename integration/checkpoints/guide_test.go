@@ -18,7 +18,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/sqlcheckpoint"
 )
 
-// These tests run the code in docs/exactly-once.md.
+// These tests run the Go code in docs/exactly-once.md. Its recipes are in recipes_test.go.
 
 type Invoice struct{ Since, Until time.Time }
 

@@ -1,5 +1,7 @@
 // Command invoices is the program of docs/exactly-once.md. It needs DATABASE_URL, REDIS_ADDR and
-// the table from that guide.
+// this table:
+//
+//	CREATE TABLE invoices (since timestamptz, until timestamptz)
 package main
 
 import (
@@ -21,7 +23,8 @@ import (
 
 func main() {
 	db := must(sql.Open("pgx", os.Getenv("DATABASE_URL")))
-	db.SetMaxIdleConns(10) // with the default of 2, a burst of ticks keeps reconnecting
+	db.SetMaxIdleConns(10)                  // the default of 2 makes bursts of ticks reconnect
+	db.SetConnMaxLifetime(30 * time.Second) // leave a read-only server after a failover
 	client := must(redlock.New(redlock.Config{Addrs: []string{os.Getenv("REDIS_ADDR")}}))
 	defer client.Close()
 

@@ -1,0 +1,372 @@
+package checkpoints
+
+import (
+	"context"
+	"database/sql"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+	_ "time/tzdata"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/sqlcheckpoint"
+)
+
+// TestRecipes follows the recipes of docs/exactly-once.md on PostgreSQL, with the SQL of that page.
+// The jobs are due at 09:00 in New York, where daylight saving time starts on March 8, 2026. Time
+// is virtual, and stands still while the database works.
+func TestRecipes(t *testing.T) {
+	t.Parallel()
+	database := startPostgreSQL(t)
+	for name, recipe := range map[string]func(*billing){
+		"add the option":             (*billing).addOption,
+		"edit, disable and enable":   (*billing).editRow,
+		"rename":                     func(b *billing) { b.rename(b.bill); b.retireOldName() },
+		"roll a rename back":         func(b *billing) { b.rename(b.bill); b.rollBackRename() },
+		"roll a failing rename back": func(b *billing) { b.rename(fail); b.rollBackRename() },
+		"retire":                     (*billing).retire,
+		"backfill":                   (*billing).backfill,
+		"backfill from a manual run": (*billing).backfillFromManualRun,
+		"restore without the job":    (*billing).restoreWithoutTheJob,
+		"restore":                    (*billing).restore,
+		"remove the option":          (*billing).removeOption,
+	} {
+		for kind, isRow := range map[string]bool{"Add": false, "row": true} {
+			t.Run(name+"/"+kind, func(t *testing.T) { // one at a time, because they share the tables
+				synctest.Test(t, func(t *testing.T) {
+					b := newBilling(t, database, isRow)
+					defer func() { b.stop() }()
+					recipe(b)
+				})
+			})
+		}
+	}
+}
+
+var exactlyOnce = schedule.WithExactlyOnce()
+
+func (b *billing) addOption() {
+	b.deploy(b.job("bill"))
+	b.runThrough(6)
+	b.wipeRedis()
+	time.Sleep(time.Minute)
+	job := b.job("bill", exactlyOnce)
+	job.Since = b.at(6, 9).Add(time.Millisecond)
+	b.change(job)
+	if b.runThrough(9); !b.isRow {
+		b.backfillFrom(b.at(6, 9))
+	}
+	b.wantBilled(b.at(3, 9), b.at(9, 9))
+}
+
+func (b *billing) editRow() {
+	b.deploy(b.job("bill", exactlyOnce))
+	b.runThrough(5)
+	failing := b.job("bill", exactlyOnce)
+	failing.Run = fail
+	b.change(failing)
+	b.runThrough(7)
+	edited := b.job("bill", exactlyOnce)
+	edited.When, edited.Since = gocron.CronJob("0 9,21 * * *", false), time.Now()
+	b.deploy(edited)
+	b.runThrough(8)
+	if b.wantBilled(b.began, b.at(8, 9)); !b.isRow {
+		return
+	}
+	disabled := b.trigger()
+	b.change()
+	b.runThrough(9)
+	edited.Since = time.Now()
+	b.change(edited)
+	b.runThrough(10)
+	b.wantBilled(b.began, disabled, edited.Since, b.at(10, 9))
+}
+
+// rename gives the job a new name from March 7 on, and runs through March 8.
+func (b *billing) rename(run func(context.Context, schedule.Tick) error) {
+	b.deploy(b.job("bill", exactlyOnce))
+	b.runThrough(5)
+	renamed := b.job("invoice", exactlyOnce, schedule.WithStartAt(b.at(7, 9)))
+	renamed.Since, renamed.Run = b.at(6, 9), run
+	b.deploy(b.job("bill", exactlyOnce, schedule.WithStopAt(b.at(7, 9))), renamed)
+	b.runThrough(8)
+}
+
+func (b *billing) retireOldName() {
+	b.deploy(b.jobs[1])
+	b.exec(b.recipe("Retire a job"))
+	b.runThrough(9)
+	b.wantBilled(b.began, b.at(9, 9))
+}
+
+func (b *billing) rollBackRename() {
+	b.stop()
+	b.exec(b.recipe("Rename a job"))
+	b.deploy(b.job("bill", exactlyOnce))
+	b.runThrough(9)
+	b.wantBilled(b.began, b.at(9, 9))
+}
+
+func (b *billing) retire() {
+	b.deploy(b.job("bill", exactlyOnce))
+	b.runThrough(6)
+	end := b.trigger()
+	b.deploy()
+	b.exec(b.recipe("Retire a job"))
+	b.runThrough(8)
+	b.wantBilled(b.began, end)
+}
+
+func (b *billing) backfill() {
+	b.deploy(b.job("bill", exactlyOnce))
+	b.runThrough(9)
+	b.exec(b.recipe("Backfill"))
+	b.awaitBackfill()
+	b.wantBilled(b.began, b.at(9, 9))
+}
+
+func (b *billing) backfillFromManualRun() {
+	b.deploy(b.job("bill", exactlyOnce))
+	b.runThrough(5)
+	kept := b.trigger()
+	b.runThrough(8)
+	b.wipeRedis()
+	b.backfillFrom(kept)
+	b.wantBilled(b.began, b.at(8, 9))
+}
+
+// backfillFrom repeats all periods after one that ended at t.
+func (b *billing) backfillFrom(t time.Time) {
+	b.exec("UPDATE quorumlock_checkpoints SET done_ms = $1, next_ms = $1 WHERE job = 'bill'",
+		t.UnixMilli())
+	b.exec("DELETE FROM invoices WHERE until > $1", t)
+	b.awaitBackfill()
+}
+
+func (b *billing) restore() {
+	b.deploy(b.job("bill", exactlyOnce))
+	b.runThrough(5)
+	restore := b.backUp()
+	b.runThrough(8)
+	restore()
+	b.runThrough(10)
+	b.wantBilled(b.began, b.at(10, 9))
+}
+
+func (b *billing) restoreWithoutTheJob() {
+	b.deploy()
+	b.runThrough(5)
+	restore := b.backUp()
+	job := b.job("bill", exactlyOnce)
+	job.Since = b.at(5, 9).Add(time.Millisecond)
+	b.deploy(job)
+	b.runThrough(8)
+	restore()
+	b.exec(b.recipe("Backfill"))
+	b.runThrough(10)
+	b.wantBilled(b.at(5, 9), b.at(10, 9))
+}
+
+// backUp copies the tables. restore stops the replica for a day, and replaces them.
+func (b *billing) backUp() (restore func()) {
+	b.exec(`CREATE TABLE old_invoices AS TABLE invoices;
+		CREATE TABLE old_checkpoints AS TABLE quorumlock_checkpoints`)
+	return func() {
+		b.stop()
+		b.exec(`DROP TABLE invoices; ALTER TABLE old_invoices RENAME TO invoices;
+			TRUNCATE quorumlock_checkpoints; INSERT INTO quorumlock_checkpoints TABLE old_checkpoints;
+			DROP TABLE old_checkpoints`)
+		time.Sleep(24 * time.Hour)
+		b.deploy(b.jobs...)
+	}
+}
+
+func (b *billing) removeOption() {
+	b.deploy(b.job("bill", exactlyOnce))
+	b.runThrough(5)
+	b.deploy(b.job("bill"))
+	b.runThrough(8)
+	b.deploy(b.job("bill", exactlyOnce))
+	b.runThrough(9)
+	b.wantBilled(b.began, b.at(9, 9))
+}
+
+// A billing is a service in virtual time. It starts on March 3 at noon, and all its jobs bill the
+// same customer. Only the test's goroutine calls its methods, apart from bill and source.
+type billing struct {
+	*testing.T
+	isRow  bool
+	zone   *time.Location
+	began  time.Time
+	db     *sql.DB
+	store  *sqlcheckpoint.Store
+	nodes  *redlocktest.Quorum
+	client *redlock.Client
+	stop   func()
+
+	jobs []schedule.Job
+	rows chan []schedule.Job // always holds the source's rows, unless a call is reading them
+}
+
+func newBilling(t *testing.T, database server, isRow bool) *billing {
+	zone, err := time.LoadLocation("America/New_York")
+	must(t, err)
+	b := &billing{T: t, isRow: isRow, zone: zone, db: database.open(t), stop: func() {},
+		rows: make(chan []schedule.Job, 1)}
+	b.rows <- nil
+	b.until(3, 11)
+	b.store, err = sqlcheckpoint.New(b.db, sqlcheckpoint.Config{Dialect: database.dialect})
+	must(t, err)
+	b.exec(`DROP TABLE IF EXISTS invoices, quorumlock_checkpoints;
+		CREATE TABLE invoices (since timestamptz, until timestamptz);` + b.store.Schema())
+	b.nodes = redlocktest.Start(t, 1)
+	b.until(3, 12)
+	b.began = time.Now()
+	return b
+}
+
+// at returns an hour of a day in March.
+func (b *billing) at(day, hour int) time.Time {
+	return time.Date(2026, time.March, day, hour, 0, 0, 0, b.zone)
+}
+
+func (b *billing) until(day, hour int) { time.Sleep(time.Until(b.at(day, hour))) }
+
+// runThrough returns shortly after the tick of a day. To save time, the replica is down at night.
+func (b *billing) runThrough(last int) {
+	for day := range last + 1 {
+		if morning := b.at(day, 9).Add(-5 * time.Minute); time.Now().Before(morning) {
+			b.stop()
+			time.Sleep(time.Until(morning))
+			b.deploy(b.jobs...)
+			time.Sleep(10 * time.Minute)
+		}
+	}
+}
+
+// awaitBackfill waits until the replica has noticed an edited checkpoint, and has caught up.
+func (b *billing) awaitBackfill() { time.Sleep(11 * time.Minute) }
+
+func (b *billing) wipeRedis() { b.nodes.Node(0).Stop(); b.nodes.Node(0).StartEmpty() }
+
+func (b *billing) exec(statement string, args ...any) {
+	b.Helper()
+	_, err := b.db.Exec(statement, args...)
+	must(b.T, err)
+}
+
+// recipe returns the SQL under a heading of the guide.
+func (b *billing) recipe(heading string) string {
+	page, err := os.ReadFile("../../docs/exactly-once.md")
+	must(b.T, err)
+	_, section, _ := strings.Cut(string(page), "# "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n#")
+	_, block, found := strings.Cut(section, "```sql\n")
+	if !found {
+		b.Fatalf("the guide has no SQL under %q", heading)
+	}
+	statements, _, _ := strings.Cut(block, "```")
+	return statements
+}
+
+func (b *billing) job(name string, opts ...schedule.JobOption) schedule.Job {
+	return schedule.Job{Name: name, When: gocron.CronJob("0 9 * * *", false), Run: b.bill,
+		Since: b.began, Options: append(opts, schedule.WithZone(b.zone))}
+}
+
+func (b *billing) bill(ctx context.Context, tick schedule.Tick) (err error) {
+	const insert = "INSERT INTO invoices VALUES ($1, $2)"
+	if tx := sqlcheckpoint.Tx(ctx); tx != nil {
+		_, err = tx.ExecContext(ctx, insert, tick.Previous, tick.At)
+	} else {
+		_, err = b.db.ExecContext(ctx, insert, tick.Local().AddDate(0, 0, -1), tick.At)
+	}
+	return err
+}
+
+func fail(context.Context, schedule.Tick) error { return os.ErrInvalid }
+
+func (b *billing) source(context.Context, ...string) ([]schedule.Job, error) {
+	rows := <-b.rows
+	b.rows <- rows
+	return rows, nil
+}
+
+func (b *billing) setJobs(jobs []schedule.Job) {
+	if b.jobs = jobs; b.isRow {
+		<-b.rows
+		b.rows <- jobs
+	}
+}
+
+// deploy replaces the replica with one that has these jobs.
+func (b *billing) deploy(jobs ...schedule.Job) {
+	b.stop()
+	b.setJobs(jobs)
+	client, err := b.nodes.Client(redlock.Config{Logger: slog.New(slog.DiscardHandler)})
+	must(b.T, err)
+	s, err := schedule.New(client, schedule.WithCheckpoints(b.store),
+		schedule.WithSource(b.source, time.Hour))
+	must(b.T, err)
+	for _, j := range jobs {
+		if !b.isRow {
+			_, err := s.Add(j.Name, j.When, j.Run, j.Options...)
+			must(b.T, err)
+		}
+	}
+	s.Start()
+	b.client, b.stop = client, func() { _ = s.Shutdown(context.Background()); _ = client.Close() }
+	time.Sleep(time.Minute)
+}
+
+// change is like deploy, but changes rows while the replica runs.
+func (b *billing) change(jobs ...schedule.Job) {
+	if !b.isRow {
+		b.deploy(jobs...)
+		return
+	}
+	b.setJobs(jobs)
+	must(b.T, schedule.Refresh(b.Context(), b.client))
+	time.Sleep(time.Minute)
+}
+
+// trigger bills the time since the last tick, and returns the end of that period.
+func (b *billing) trigger() time.Time {
+	tick, err := schedule.Trigger(b.Context(), b.client, "bill")
+	must(b.T, err)
+	time.Sleep(time.Minute)
+	return tick.At
+}
+
+// wantBilled checks that the invoices cover exactly the spans between pairs of times, each once.
+func (b *billing) wantBilled(want ...time.Time) {
+	b.Helper()
+	rows, err := b.db.Query("SELECT since, until FROM invoices ORDER BY since")
+	must(b.T, err)
+	var got []time.Time
+	for rows.Next() {
+		var since, until time.Time
+		must(b.T, rows.Scan(&since, &until))
+		if n := len(got); n > 0 && got[n-1].Equal(since) {
+			got[n-1] = until.In(b.zone)
+		} else {
+			got = append(got, since.In(b.zone), until.In(b.zone))
+		}
+	}
+	must(b.T, rows.Err())
+	// A job from Add begins when its replica has reached the nodes.
+	if len(got) > 0 && got[0].After(want[0]) && got[0].Sub(want[0]) < time.Second {
+		got[0] = want[0]
+	}
+	if !slices.EqualFunc(got, want, time.Time.Equal) {
+		b.Errorf("the invoices cover %v, want %v", got, want)
+	}
+}
