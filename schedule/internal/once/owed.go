@@ -105,7 +105,7 @@ func (j *Job) WarnIfAbandoned(ctx context.Context) {
 		}
 	}
 	if owed.Ticks > 0 {
-		j.warn("schedule: row was deleted or became invalid while it owed ticks; to run them, restore"+
+		j.warn("schedule: row vanished or became invalid while it owed ticks; to run them, restore"+
 			" it with the same Since", "first", owed.Oldest, "owed", owed.Ticks)
 	}
 }
