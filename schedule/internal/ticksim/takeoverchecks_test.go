@@ -138,7 +138,7 @@ func (s *takeoverScene) seemsQueued(call gocronCall) bool {
 			ranEarlier = ranEarlier || ranLast
 		}
 	}
-	return call.led && (ranLast || ranEarlier && call.asked-call.at > guard/2+s.skew)
+	return ranLast || ranEarlier && call.asked-call.at > guard/2+s.skew
 }
 
 // ranAlike reports whether this scene has the same run, on the same replica and at the same time.
