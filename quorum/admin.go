@@ -45,6 +45,10 @@ func (e *Engine) Check(ctx context.Context, node int) NodeReport {
 // Admit lets the given nodes vote at once. It is for an operator who knows that they lost no lock
 // that is still held. It blocks until all have answered, for at most NodeTimeout, or until ctx
 // ends. errs lists the nodes that could not be admitted.
+//
+// An admitted node restarts its fencing counters at its own clock plus MaxTTL. So for that long the
+// nodes answer with different tokens, and an acquire needs an extra round. One large number for all
+// nodes would avoid that, but a node that lost its data a moment later would restart below it.
 func (e *Engine) Admit(ctx context.Context, nodes vote.Set) (errs []NodeErr) {
 	for i, err := range e.group.Admit(ctx, nodes) {
 		if err != nil {

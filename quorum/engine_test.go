@@ -239,7 +239,7 @@ func TestExtendNeverTouchesAnotherClientsKey(t *testing.T) {
 	})
 }
 
-// See P4 in docs/design.md.
+// An extend with a smaller TTL must not make a key expire within its holder's validity.
 func TestExtendNeverShortens(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		out := f.mustAcquire("a")
@@ -291,7 +291,7 @@ func TestReleaseLeavesOtherClientsKeys(t *testing.T) {
 }
 
 // If the fencing counter were merely the larger of the two values, two holders could get the same
-// token (docs/design.md, F1).
+// token.
 func TestTokensGrow(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		var last uint64

@@ -29,6 +29,9 @@ type Extension struct {
 // It calls decided once, as soon as the verdict is certain. It calls complete once, when all nodes
 // have answered or timed out, with the nodes that lack the key and can be repaired. Both callbacks
 // run on the engine's goroutines and must not block.
+//
+// The key alone proves nothing on another node, because the release of a void vote can be lost.
+// Such a node counts as unknown; counting it as free could end the lock too early.
 func (h *Hold) Extend(ttl time.Duration, renewCounter bool,
 	decided func(Extension), complete func(missing vote.Set),
 ) {

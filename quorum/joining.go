@@ -60,7 +60,9 @@ func replaceJoining(nodes []redisnode.Node, joining vote.Set) []redisnode.Node {
 
 // A BlockerWatch tells a holder with the previous list of nodes from a contender. While nodes are
 // joining, both look like a split vote; see [vote.Blockers]. But a contender wins or releases its
-// keys within a few rounds, so an owner token whose keys stay longer is taken for the holder.
+// keys within a few rounds, so an owner token whose keys stay longer is taken for the holder. That
+// is not exact: ErrHeld can name the wrong holder or none, and the error can be ErrNoQuorum if
+// holders change quickly.
 //
 // The zero value is ready to use. Only one attempt at a time may use a BlockerWatch.
 type BlockerWatch struct {

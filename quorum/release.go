@@ -100,9 +100,9 @@ func (r *round) skipNode(i int) {
 }
 
 // deleteVoidKeys deletes the key on nodes that may have set it without a valid vote. The key must
-// not stay, because an extend would take it as proof that the node has not lost its data
-// (docs/design.md, P1). These nodes get no repair until they confirm the release, which
-// could otherwise delete the repaired key. If silent is set, no waiter is notified.
+// not stay, because an extend would take it as proof that the node has not lost its data. These
+// nodes get no repair until they confirm the release, which could otherwise delete the repaired
+// key. If silent is set, no waiter is notified.
 func (h *Hold) deleteVoidKeys(nodes vote.Set, silent bool) {
 	keys := h.keys(nodes)
 	keys.Silent = silent

@@ -173,8 +173,7 @@ func TestRequestsBeyondAFullBatchAreSentSoon(t *testing.T) {
 	})
 }
 
-// A release must not overtake the acquire before it (docs/design.md, P3). Requests for
-// other keys do not wait.
+// A release must not overtake the acquire before it. Requests for other keys do not wait.
 func TestSenderKeepsTheOrderOfAKey(t *testing.T) {
 	withEngine(t, 1, func(f *fixture) {
 		node := f.nodes[0]
@@ -440,7 +439,7 @@ func TestLateAnswersLeaveNoKeys(t *testing.T) {
 	})
 }
 
-// An acquire arrives after its release (docs/design.md, P3).
+// An acquire arrives after its release.
 func TestDelayedAcquireIsReleased(t *testing.T) {
 	withEngine(t, 1, func(f *fixture) {
 		f.nodes[0].Faults().DelayRequests(fakenode.Fixed(timeout + timeout/2))

@@ -34,6 +34,14 @@ const Anybody = "*"
 // A Subscription tells a waiting client when to try for a lock. Each node keeps a wait queue
 // (await.lua). A release notifies the first client in the queue, and also the last one in case the
 // first does not respond (notify.lua).
+//
+// Waking all clients would cost an attempt by each. The queue is ordered by the start of each wait,
+// because the order of arrival differs between nodes. A node keeps a free lock for the first
+// client, or the nearest one would win every race. That only refuses votes, so safety does not
+// depend on it. The order does not hold while failing nodes split the votes.
+//
+// If the first and the last client are both dead, the others notice by their own timers: within the
+// holder's TTL or 15 s, whichever is shorter.
 type Subscription struct {
 	all     *subscriptions
 	name    string

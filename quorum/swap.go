@@ -8,8 +8,8 @@ import (
 )
 
 // Swap replaces the owner token from with the token to, on a majority of all nodes. It asks only
-// the voters, because a key on another node does not prove that the node has kept its data
-// (docs/design.md, P1). It blocks until the outcome is decided.
+// the voters, because a key on another node does not prove that the node has kept its data. It
+// blocks until the outcome is decided.
 //
 // If the swap fails, it is undone, so that the handle can be tried again. If it succeeds, keys with
 // the old token on other nodes are released in the background.

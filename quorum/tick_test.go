@@ -269,7 +269,7 @@ func TestConfirmLease(t *testing.T) {
 }
 
 // Tick records are kept for two intervals of their job, which can be longer than the TTL of a
-// fencing counter. A raise must not shorten that time (docs/design.md, T7).
+// fencing counter. A raise must not shorten that time.
 func TestRaiseKeepsTheRetentionOfTickRecords(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		const life = 62 * 24 * time.Hour

@@ -12,8 +12,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests with wrong clocks, on the nodes and on the client's machine. Labels such as P7 name entries
-// in docs/design.md.
+// Tests with wrong clocks, on the nodes and on the client's machine.
 
 // wantNoStepLogged fails the test if the process has logged a clock step.
 func (f *fixture) wantNoStepLogged(p *process) {
@@ -255,7 +254,7 @@ func TestClockOnlySimultaneousStepsAreLocal(t *testing.T) {
 	})
 }
 
-// P7: if a node's data moves to another machine, its keys expire by the clock there.
+// If a node's data moves to another machine, its keys expire by the clock there.
 func TestP7KeysMoveBetweenClocks(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
@@ -284,7 +283,7 @@ func TestP7KeysMoveBetweenClocks(t *testing.T) {
 	})
 }
 
-// P8: only a client that knew the node before can see that its clock has stepped.
+// Only a client that knew the node before can see that its clock has stepped.
 func TestP8UnobservedClockStep(t *testing.T) {
 	t.Parallel()
 	run := func(t *testing.T, known bool) {
@@ -328,7 +327,7 @@ func TestP8UnobservedClockStep(t *testing.T) {
 	t.Run("detected: a process that knew the node", func(t *testing.T) { run(t, true) })
 }
 
-// P9: on a machine that was suspended, all nodes seem to have stepped.
+// On a machine that was suspended, all nodes seem to have stepped.
 func TestP9SuspendedMachine(t *testing.T) {
 	t.Parallel()
 	for _, wallCatchesUp := range []bool{false, true} {
@@ -463,8 +462,8 @@ func TestP9SuspendedMachine(t *testing.T) {
 	})
 }
 
-// P9: if a node's clock is set back, its admission time lies in its future. The guard record is
-// then rewritten.
+// If a node's clock is set back, its admission time lies in its future. The guard record is then
+// rewritten.
 func TestP9GuardRecordInTheFuture(t *testing.T) {
 	t.Parallel()
 	for _, known := range []bool{true, false} {

@@ -59,8 +59,8 @@ func (e *legacyClient) send(n *fakenode.Node, c *redisnode.Command) string {
 	return batch.Calls[0].Reply
 }
 
-// R3 in docs/design.md: clients of the first release do not know that fencing counters now
-// expire within hours, and rarely extend them.
+// Clients of the first release do not know that fencing counters now expire within hours, and
+// rarely extend them.
 func TestTokensIncreaseForLegacyClientsWithSlowClocks(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -99,8 +99,8 @@ func TestTokensIncreaseForLegacyClientsWithSlowClocks(t *testing.T) {
 	}
 }
 
-// R3 again: clients of two releases, with wrong clocks, use each name a few times. The nodes
-// restart, and their clocks differ.
+// Clients of two releases, with wrong clocks, use each name a few times. The nodes restart, and
+// their clocks differ.
 func TestTokensIncreaseAfterFencingCountersExpire(t *testing.T) {
 	t.Parallel()
 	const names, uses = 30, 4
@@ -176,8 +176,8 @@ func TestNamesLeaveNothingOnTheNodes(t *testing.T) {
 	})
 }
 
-// F2, R3: fencing tokens increase, whichever fencing counters were lost and however wrong the
-// clients' clocks are.
+// Fencing tokens increase, whichever fencing counters were lost and however wrong the clients'
+// clocks are.
 func TestF2TokensIncrease(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {

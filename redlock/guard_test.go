@@ -8,10 +8,9 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests of how the restart guard detects that a node has lost its data. Labels such as G1 name the
-// entries in docs/design.md that the tests cover.
+// Tests of how the restart guard detects that a node has lost its data.
 
-// G1: a node that has lost only its script cache keeps voting. Tests with real nodes check that the
+// A node that has lost only its script cache keeps voting. Tests with real nodes check that the
 // scripts are sent again.
 func TestG1LostScriptCacheIsNotDataLoss(t *testing.T) {
 	t.Parallel()
@@ -32,7 +31,7 @@ func TestG1LostScriptCacheIsNotDataLoss(t *testing.T) {
 	})
 }
 
-// G2: a failover and a failback happen on the same connection, and no client contacts the interim
+// A failover and a failback happen on the same connection, and no client contacts the interim
 // primary. The old primary then has its run ID, its scripts and its old guard record back.
 func TestG2FailBackOnTheSameConnection(t *testing.T) {
 	t.Parallel()
@@ -79,7 +78,7 @@ func TestG2FailBackOnTheSameConnection(t *testing.T) {
 	})
 }
 
-// G4: only the guard record in ql:node determines the age of a dataset.
+// Only the guard record in ql:node determines the age of a dataset.
 func TestG4OnlyTheGuardRecordDatesADataset(t *testing.T) {
 	t.Parallel()
 	// A holds the lock on nodes 1 and 3, and node 1 loses its data in one of several ways. B cannot

@@ -50,6 +50,9 @@ func (l *Lock) Detach() (string, error) {
 	// Resume asks only the Voters, the nodes that are known to have the key, and needs a majority
 	// of all nodes. For up to 50 ms after the lock was won, only a bare majority may be known.
 	// Resume then needs an answer from each of those nodes.
+	//
+	// While nodes change, a handle of one node cannot be resumed on three. One of three nodes can
+	// be resumed on five only if all three had the lock.
 	payload, err := json.Marshal(handle{
 		Prefix: []byte(l.client.cfg.Prefix), Name: []byte(l.name), Token: l.hold.Token(),
 		Fencing: l.fencing, TTL: int64(l.hold.TTL()),

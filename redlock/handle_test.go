@@ -373,7 +373,7 @@ func TestNothingOfTheDetachedLockStays(t *testing.T) {
 }
 
 // The resuming client may have a larger MaxTTL than all earlier clients. A node that then loses its
-// data must be quarantined for that long (P6 in docs/design.md).
+// data must be quarantined for that long.
 func TestResumeStoresItsMaxTTL(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(f *fixture) {
@@ -439,7 +439,7 @@ func TestResumeByClientsInAnotherOrder(t *testing.T) {
 	}
 }
 
-// P1 and P5: a key on a node that may not vote does not count for Resume either.
+// A key on a node that may not vote does not count for Resume either.
 func TestP5KeyWithoutAVoteDoesNotCount(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
@@ -480,7 +480,7 @@ func TestP5KeyWithoutAVoteDoesNotCount(t *testing.T) {
 	})
 }
 
-// P5: a handle is text, and two processes can read it.
+// A handle is text, and two processes can read it.
 func TestP5ResumeTwice(t *testing.T) {
 	t.Parallel()
 	t.Run("concurrently: one holder", func(t *testing.T) {

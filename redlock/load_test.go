@@ -14,7 +14,7 @@ import (
 )
 
 // Under load, requests go to a preferred majority of the nodes first. A lock that is released
-// before it is sent to the other nodes is never sent to them (decision 12 in docs/design.md).
+// before it is sent to the other nodes is never sent to them.
 
 // maxLag is the longest time until the other nodes have a lock, including the round trip.
 const maxLag = 25*time.Millisecond + 10*time.Millisecond

@@ -36,6 +36,8 @@ func (c *Client) findScope(ctx context.Context, name string) (found, bound bool)
 }
 
 // endsWithLock reports whether ctx is certain to end before this client releases the name.
+//
+// Only then does a nested call fail, because a detached context may belong to follow-up work.
 func (c *Client) endsWithLock(ctx context.Context, name string) bool {
 	_, bound := c.findScope(ctx, name)
 	return bound

@@ -178,7 +178,7 @@ func TestGuardWithoutInfo(t *testing.T) {
 	})
 }
 
-// R7: the answer to an acquire counts only together with the INFO after it.
+// The answer to an acquire counts only together with the INFO after it.
 func TestR7PartialPipelineIsNotAVote(t *testing.T) {
 	t.Parallel()
 	for lost := range 3 {

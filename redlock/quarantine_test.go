@@ -12,7 +12,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// G6: the restart guard's cost in availability.
+// The restart guard's cost in availability.
 func TestG6WhatTheGuardCosts(t *testing.T) {
 	t.Parallel()
 	t.Run("a rolling restart, one node per MaxTTL, costs nothing", func(t *testing.T) {
@@ -89,7 +89,7 @@ func TestG6WhatTheGuardCosts(t *testing.T) {
 	})
 }
 
-// G5: other admissions, at the same time or later, do not change when a node votes.
+// Other admissions, at the same time or later, do not change when a node votes.
 func TestG5TwoAdmissions(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
@@ -128,7 +128,7 @@ func TestG5TwoAdmissions(t *testing.T) {
 	})
 }
 
-// R5: in the guard record, "since" is when the dataset began and "from" is when the node starts to
+// In the guard record, "since" is when the dataset began and "from" is when the node starts to
 // vote. If a node restarts while an admission is in flight, its quarantine may start again.
 func TestR5Admissions(t *testing.T) {
 	t.Parallel()
@@ -181,8 +181,8 @@ const (
 	longTTL  = 5 * time.Minute // another application's MaxTTL
 )
 
-// P6: a node that loses its data also loses the largest MaxTTL of its clients. The other nodes
-// still have it.
+// A node that loses its data also loses the largest MaxTTL of its clients. The other nodes still
+// have it.
 func TestP6DifferentMaxTTL(t *testing.T) {
 	t.Parallel()
 	t.Run("the largest counts", func(t *testing.T) {

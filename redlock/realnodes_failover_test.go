@@ -177,9 +177,8 @@ func TestRealFailOverLosesALock(t *testing.T) {
 	})
 }
 
-// G2 in docs/design.md: the primary becomes the replica of a server that no client uses,
-// and so loses its data. It then becomes the primary again. All this happens on the same
-// connections.
+// The primary becomes the replica of a server that no client uses, and so loses its data. It then
+// becomes the primary again. All this happens on the same connections.
 func TestRealFailBackOnTheSameConnection(t *testing.T) {
 	t.Parallel()
 	withAndWithoutGuard(t, func(f *pairFixture) {

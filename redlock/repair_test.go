@@ -70,7 +70,7 @@ func mustGet(text string, there bool) string {
 	return text
 }
 
-// P1: a repair arrives at a node that has meanwhile lost its vote for another client.
+// A repair arrives at a node that has meanwhile lost its vote for another client.
 func TestP1RepairOnAQuarantinedNode(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
@@ -126,9 +126,9 @@ func TestP1RepairOnAQuarantinedNode(t *testing.T) {
 	})
 }
 
-// P1 again: a node's clock steps during a repair. The node sets the key but may not vote, so the
-// key does not count and is released. No further repair may be sent until the node confirms that
-// release. Otherwise the release could delete a key that had already counted as a vote.
+// A node's clock steps during a repair. The node sets the key but may not vote, so the key does not
+// count and is released. No further repair may be sent until the node confirms that release.
+// Otherwise the release could delete a key that had already counted as a vote.
 func TestP1VoidRepair(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {

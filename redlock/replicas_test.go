@@ -48,8 +48,7 @@ func (f *fixture) contest(d time.Duration, a, b *process) (first, last [2]time.D
 	return first, last
 }
 
-// G3 in docs/design.md: a replica is promoted while the old primary keeps running, and
-// clients reach both.
+// A replica is promoted while the old primary keeps running, and clients reach both.
 func TestG3Pairs(t *testing.T) {
 	t.Parallel()
 	cfg := redlock.Config{TTL: replicaTTL}

@@ -16,6 +16,9 @@ type selfWait struct {
 // logSelfWait warns if one lock of this client has blocked the call for selfWaitLimit. The call may
 // be nested in a way that endsWithLock cannot prove, and would then hang silently. A call warns
 // once for each holder, and a client at most once a minute.
+//
+// The client cannot know what the caller meant, so long, healthy work causes the warning too. It
+// never releases the lock, which could admit a second holder while the first still works.
 func (w *waiter) logSelfWait(last *RoundError) {
 	c, s := w.client, &w.selfWait
 	if w.options.reserved || !last.heldBySelf() {

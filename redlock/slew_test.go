@@ -40,7 +40,8 @@ func (m *machine) slew(d time.Duration) {
 	m.mono, m.wall = m.mono+d, m.wall+d
 }
 
-// This test covers P10 in docs/design.md.
+// A node's clock is corrected while a holder is cut off. The keys must not expire before the holder
+// stops.
 func TestSlewedClocksNeverAllowTwoHolders(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {

@@ -18,7 +18,6 @@ import (
 // One test per step of the published algorithm, "Distributed Locks with Redis"
 // (https://redis.io/docs/latest/develop/clients/patterns/distributed-locks/), in its order. The
 // quotations are shortened. Tests of this library's additions follow the step that they extend.
-// Labels such as P2 name entries in docs/design.md.
 
 const specTTL = redlock.DefaultTTL
 
@@ -275,8 +274,7 @@ func TestSpecRetrySplitVotesFindAWinner(t *testing.T) {
 	}
 }
 
-// V2b, V2c: a contender that has yielded tries again, because the contender that it yielded to may
-// never win.
+// A contender that has yielded tries again, because the contender that it yielded to may never win.
 func TestSpecRetryAfterAYield(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
@@ -296,8 +294,8 @@ func TestSpecRetryAfterAYield(t *testing.T) {
 	})
 }
 
-// V2a: one lost reply must not make all contenders yield. A contender therefore asks a silent node
-// once more before it yields.
+// One lost reply must not make all contenders yield. A contender therefore asks a silent node once
+// more before it yields.
 func TestSpecRetryAsksSilentNodesBeforeYielding(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
@@ -334,7 +332,7 @@ func TestSpecRetryIsBounded(t *testing.T) {
 	})
 }
 
-// P2: a late message of an earlier attempt must not delete a vote that a later attempt has counted.
+// A late message of an earlier attempt must not delete a vote that a later attempt has counted.
 // Every attempt therefore has its own owner token.
 func TestSpecRetryUsesAFreshValue(t *testing.T) {
 	t.Parallel()

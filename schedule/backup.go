@@ -22,7 +22,10 @@ var errFiredLate = fmt.Errorf("%w: gocron fired it late: %w", ErrTickTaken, redl
 
 // A backupTimer makes a job's next tick independent of how long Lock waits. gocron sets its own
 // timer only after Lock has returned, and drops the ticks that have passed by then. The backupTimer
-// starts those ticks, until gocron fires one again (decision 49 in docs/design.md).
+// starts those ticks, until gocron fires one again.
+//
+// Waiting outside Lock would also work, but would hide every run that has waited from gocron's
+// monitors and listeners.
 type backupTimer struct {
 	mu      sync.Mutex // guards the fields below
 	timer   *time.Timer

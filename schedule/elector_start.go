@@ -21,6 +21,9 @@ const (
 
 // A firstRound is the first result of an Elector's campaign. Ticks wait for it, because a program
 // usually starts gocron before any node has answered.
+//
+// A job with gocron.WithStartImmediately thus runs only on a replica that wins the election at its
+// start, and so never on a new Redis.
 type firstRound struct {
 	done     chan struct{} // closed when the result is known, or overdue
 	deadline atomic.Int64  // see electedBy

@@ -117,6 +117,8 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 // storeResult sends the result of a run to the nodes. An interrupted repeatable run gets no result,
 // so that another attempt follows. A canceled run does not count as interrupted. storeResult
 // returns the error to report, which includes the loss of the run lock.
+//
+// A shutdown uses up an attempt like a crash, because jobs rely on the number as a hard limit.
 func (r *runner) storeResult(ctx context.Context, j *job, g *claim.Grant, e TickEvent) error {
 	err := e.Err
 	interrupted := err != nil && (ctx.Err() != nil || errors.Is(err, errNotRetried)) &&

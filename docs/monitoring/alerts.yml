@@ -15,7 +15,7 @@ groups:
 
       # All replicas read the same history. A disconnected replica keeps its last values, so it is
       # ignored once another replica's read is two minutes newer. A job is ignored if a manual run
-      # has succeeded since its last failure.
+      # has succeeded since its last failure. So an alert may resolve and fire again during reruns.
       - record: job:quorumlock_job_failures:max
         expr: |
           max by (job, quorumlock_job_name) (
@@ -31,7 +31,7 @@ groups:
           )
 
       # A disconnected replica is ignored, as above. Otherwise it would silence the job's alerts
-      # after Resume.
+      # after Resume. A paused job raises only JobPausedLong and JobSchedulesDiffer.
       - record: job:quorumlock_job_paused:max
         expr: |
           max by (job, quorumlock_job_name) (

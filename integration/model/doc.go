@@ -23,8 +23,7 @@
 //
 // For every rule, one row disables only that rule and expects a failure, which shows that the rule
 // is needed. A row's name has the form "model/bounds" or "model/bounds/changed rule". Its label,
-// such as P1, refers to docs/design.md. Labels that
-// start with Q are defined by the fields of request.Rules.
+// such as P1, is defined in the model's package comment, or by a field of its Rules.
 //
 //	make model
 //	go -C integration run ./model/cmd/model -v -row "exclusion/restart/repair during quarantine"
@@ -41,10 +40,10 @@
 //
 // The models do not cover:
 //
-//   - clocks that drift or step (P7, P8)
-//   - clients with different MaxTTLs (P6)
-//   - Resume (P5)
-//   - fencing counters that expire, and Admit (R3)
+//   - clocks that drift or step
+//   - clients with different MaxTTLs
+//   - Resume
+//   - fencing counters that expire, and Admit
 //   - more than two restarts
 //   - snapshots of tick records
 //   - Pause and Cancel, and the run lock and pruned ticks in request
@@ -64,9 +63,9 @@
 //
 // # Differences from the protocol review
 //
-// The outcomes agree with docs/design.md. In vote the state counts agree too, and in guard
-// they agree for the rows without failovers. The other models have fewer states, because they
-// normalize states further. They differ from the review, or go beyond it, as follows:
+// The outcomes agree with the review. In vote the state counts agree too, and in guard they agree
+// for the rows without failovers. The other models have fewer states, because they normalize states
+// further. They differ from the review, or go beyond it, as follows:
 //
 //   - tick: an acquire may still be granted while its claim is being committed ("late grants"). A
 //     replica with a majority of commits must then check that its claim is still valid before it

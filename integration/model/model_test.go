@@ -28,9 +28,8 @@ func TestSmallRows(t *testing.T) {
 	}
 }
 
-// The model finds the run that docs/design.md gives for P1. B still counts a node's vote
-// after the node has restarted. A repairs its key on that node during the quarantine, and A's
-// extend then counts the node.
+// The model finds the run that needs P1. B still counts a node's vote after the node has restarted.
+// A repairs its key on that node during the quarantine, and A's extend then counts the node.
 func TestTraceOfRepairDuringQuarantine(t *testing.T) {
 	t.Parallel()
 	run := find(t, "exclusion/restart within one TTL/repair during quarantine").Run().Trace

@@ -50,7 +50,7 @@ func fencingCounters() []Row {
 		fencingRow("duplicate", "F1", duplicate, holds(94_484)),
 		fencingRow("duplicate/a grant does not increment the counter", "F1",
 			fencingWith(duplicate, noIncrement), breaks(tokenFalls, 17_440)),
-		fencingRow("three clients", "R3", three, holds(891_331)),
+		fencingRow("three clients", "", three, holds(891_331)),
 		fencingRow("three clients/no raise", "",
 			fencingWith(three, noRaise), breaks(tokenFalls, 195_622)),
 		fencingRow("three clients/raise where the key is gone", "",

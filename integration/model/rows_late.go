@@ -28,7 +28,7 @@ func lateWithout(c late.Config, change func(*late.Rules)) late.Config {
 	return c
 }
 
-// lateRows returns the rows for late claims (decision 22 in docs/design.md).
+// lateRows returns the rows for late claims.
 func lateRows() []Row {
 	two := late.Config{Rules: late.Sound(), Attempts: "AB", Crashes: 1, Freezes: 1}
 	runs := two
@@ -109,7 +109,7 @@ const (
 	runUsedUp     = "an attempt is used up while a run is active"
 )
 
-// retryRows returns the rows for retrying a tick (decision 23 in docs/design.md).
+// retryRows returns the rows for retrying a tick.
 func retryRows() []Row {
 	two := late.Config{Rules: late.Sound(), Attempts: "AB", Runs: 2, CatchUp: true, Crashes: 1,
 		Freezes: 1}
@@ -182,7 +182,7 @@ func retryRows() []Row {
 	}
 }
 
-// waitRows returns the rows for a tick that waits for a run (decision 37 in docs/design.md).
+// waitRows returns the rows for a tick that waits for a run.
 func waitRows() []Row {
 	two := late.Config{Rules: late.Sound(), Attempts: "AB", Waits: true, Crashes: 1, Freezes: 1}
 	restart := two

@@ -6,5 +6,5 @@
 // nothing and is reported as broken.
 //
 // A mutant that survives shows that a test is missing. If all are caught, that proves only that
-// these rules are tested. Labels such as P1 in a rule are defined in docs/design.md.
+// these rules are tested.
 package mutants

@@ -1,6 +1,6 @@
 package mutants
 
-// evictionMutants are the mutants of decision 41 in docs/design.md.
+// evictionMutants are the mutants of the marks that reveal evicted tick records.
 var evictionMutants = []Mutant{
 	{
 		Name:    "eviction: no mark",

@@ -4,7 +4,7 @@ package mutants
 var ledgerMutants = []Mutant{
 	{
 		Name:    "retry: ticks of the first release",
-		Rule:    "a tick whose replica writes no results is not retried (L9 in docs/design.md)",
+		Rule:    "a tick whose replica writes no results is not retried",
 		File:    "internal/ledger/late.go",
 		Old:     "!script.PromisesResult(r.State)",
 		New:     "r.State == script.StateSkip",
@@ -13,7 +13,7 @@ var ledgerMutants = []Mutant{
 	},
 	{
 		Name:    "retry: ticks that were to run once",
-		Rule:    "only a tick that was committed as retryable is retried (L9 in docs/design.md)",
+		Rule:    "only a tick that was committed as retryable is retried",
 		File:    "internal/ledger/late.go",
 		Old:     "script.StateOnce",
 		New:     "script.StateMiss",
@@ -22,7 +22,7 @@ var ledgerMutants = []Mutant{
 	},
 	{
 		Name:    "retry: restarted nodes are trusted",
-		Rule:    "a majority must have data for the time of the tick (L10 in docs/design.md)",
+		Rule:    "a majority must have data for the time of the tick",
 		File:    "internal/ledger/snapshot.go",
 		Old:     "Knows: since < at && kept",
 		New:     "Knows: kept",

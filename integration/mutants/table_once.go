@@ -4,7 +4,7 @@ package mutants
 var onceMutants = []Mutant{
 	{
 		Name:    "an owed tick runs before an older one",
-		Rule:    "E2: only the oldest owed tick moves the checkpoint",
+		Rule:    "only the oldest owed tick moves the checkpoint",
 		File:    "schedule/internal/once/plan.go",
 		Old:     "at.After(c.Done) && at.Before(oldest)",
 		New:     "at.After(c.Done)",
@@ -13,7 +13,7 @@ var onceMutants = []Mutant{
 	},
 	{
 		Name:    "an owed tick from before the replica's start is dropped",
-		Rule:    "E2: the checkpoint says which tick is next",
+		Rule:    "the checkpoint says which tick is next",
 		File:    "schedule/internal/once/plan.go",
 		Old:     "earlier(p.start(c.Done), c.Next.Add(-ms))",
 		New:     "p.start(c.Done)",
@@ -22,7 +22,7 @@ var onceMutants = []Mutant{
 	},
 	{
 		Name:    "an owed tick runs after the checkpoint has passed it",
-		Rule:    "E2: only the oldest owed tick moves the checkpoint",
+		Rule:    "only the oldest owed tick moves the checkpoint",
 		File:    "schedule/internal/once/call.go",
 		Old:     "p.allows(c, r.At, r.Manual)",
 		New:     "!r.Manual || p.allows(c, r.At, true)",
@@ -31,7 +31,7 @@ var onceMutants = []Mutant{
 	},
 	{
 		Name:    "an owed tick that was skipped looks committed",
-		Rule:    "E3: Done equals a tick only if it has committed",
+		Rule:    "Done equals a tick only if it has committed",
 		File:    "schedule/internal/once/period.go",
 		Old:     "p.isMark(mark) {",
 		New:     "false {",
@@ -40,7 +40,7 @@ var onceMutants = []Mutant{
 	},
 	{
 		Name:    "an owed tick fails after a lost answer to COMMIT",
-		Rule:    "E3: after an error, the checkpoint decides",
+		Rule:    "after an error, the checkpoint decides",
 		File:    "schedule/internal/once/call.go",
 		Old:     "!stored.Done.Equal(r.At):",
 		New:     "!stored.Done.Equal(r.At), called:",
@@ -58,7 +58,7 @@ var onceMutants = []Mutant{
 	},
 	{
 		Name:    "an owed tick repeats a run without a checkpoint",
-		Rule:    "E4: runs without a checkpoint count",
+		Rule:    "runs without a checkpoint count",
 		File:    "schedule/internal/once/decide.go",
 		Old:     "case !ran.IsZero():",
 		New:     "case false:",
@@ -67,7 +67,7 @@ var onceMutants = []Mutant{
 	},
 	{
 		Name:    "an owed tick follows nodes with a wrong date",
-		Rule:    "E5: no tick starts over a minute early",
+		Rule:    "no tick starts over a minute early",
 		File:    "schedule/internal/once/decide.go",
 		Old:     "isAhead(due, f.localNow)",
 		New:     "false",
@@ -103,7 +103,7 @@ var onceMutants = []Mutant{
 	},
 	{
 		Name:    "an owed tick of a renamed job overlaps the old job",
-		Rule:    "E6: a period starts where the last one ended",
+		Rule:    "a period starts where the last one ended",
 		File:    "schedule/internal/once/period.go",
 		Old:     "awaitsStart || c.",
 		New:     "awaitsStart && false || c.",
@@ -112,7 +112,7 @@ var onceMutants = []Mutant{
 	},
 	{
 		Name:    "an owed tick leaves a gap after runs without the option",
-		Rule:    "E6: a period starts where the last one ended",
+		Rule:    "a period starts where the last one ended",
 		File:    "schedule/internal/once/load.go",
 		Old:     "p.continuing(c, read.Runs().All)",
 		New:     "c",
@@ -121,7 +121,7 @@ var onceMutants = []Mutant{
 	},
 	{
 		Name:    "an owed tick is dropped by an edit",
-		Rule:    "E7: only an explicit act gives up periods",
+		Rule:    "only an explicit act gives up periods",
 		File:    "schedule/internal/once/plan.go",
 		Old:     "n < MaxOwed",
 		New:     "n < 0",
@@ -130,7 +130,7 @@ var onceMutants = []Mutant{
 	},
 	{
 		Name:    "an owed tick is lost with a new checkpoint",
-		Rule:    "E7: only an explicit act gives up periods",
+		Rule:    "only an explicit act gives up periods",
 		File:    "schedule/internal/once/period.go",
 		Old:     "late >= 0 && hasCommit",
 		New:     "late >= 0 || hasCommit",
@@ -139,7 +139,7 @@ var onceMutants = []Mutant{
 	},
 	{
 		Name:    "an owed tick is dropped by a rollback",
-		Rule:    "E4: a run counts only with evidence",
+		Rule:    "a run counts only with evidence",
 		File:    "schedule/internal/once/decide.go",
 		Old:     "!at.Before(p.after(next))",
 		New:     "next.IsZero()",
@@ -148,7 +148,7 @@ var onceMutants = []Mutant{
 	},
 	{
 		Name:    "an owed tick of another service counts as done",
-		Rule:    "E4: a run counts only with evidence",
+		Rule:    "a run counts only with evidence",
 		File:    "schedule/internal/once/call.go",
 		Old:     "!called && isFirst &&",
 		New:     "false && isFirst &&",

@@ -4,7 +4,7 @@ package mutants
 var scheduleMutants = []Mutant{
 	{
 		Name:    "attempts: decided before the claim",
-		Rule:    "only records that were read under the claim lock count (L2 in docs/design.md)",
+		Rule:    "only records that were read under the claim lock count",
 		File:    "schedule/internal/recovery/resolve.go",
 		Old:     "b = j.classify(r, late.Voters(), ticks, now)",
 		New:     "_ = r",
@@ -13,7 +13,7 @@ var scheduleMutants = []Mutant{
 	},
 	{
 		Name:    "attempts: the run lock is ignored",
-		Rule:    "no attempt is used up while a run is in progress (L3 in docs/design.md)",
+		Rule:    "no attempt is used up while a run is in progress",
 		File:    "schedule/internal/recovery/facts.go",
 		Old:     "holder, held := r.RunLockHolder(j.access.MaxTTL)",
 		New:     "holder, held := \"\", false",
@@ -22,7 +22,7 @@ var scheduleMutants = []Mutant{
 	},
 	{
 		Name:    "attempts: the run result is not confirmed",
-		Rule:    "the run lock is held until a majority has the run result (L4 in docs/design.md)",
+		Rule:    "the run lock is held until a majority has the run result",
 		File:    "schedule/internal/claim/grant.go",
 		Old:     "if !clock.Sleep(ctx, confirmInterval) {",
 		New:     "if ctx != nil {",
@@ -31,7 +31,7 @@ var scheduleMutants = []Mutant{
 	},
 	{
 		Name:    "attempts: committed on nodes that lost their data",
-		Rule:    "an attempt is committed only on nodes that know the tick (L6 in docs/design.md)",
+		Rule:    "an attempt is committed only on nodes that know the tick",
 		File:    "schedule/internal/claim/commit.go",
 		Old:     "return t.Retry.Nodes",
 		New:     "return ^quorum.Set(0)",
@@ -40,7 +40,7 @@ var scheduleMutants = []Mutant{
 	},
 	{
 		Name:    "attempts: started without the run lock",
-		Rule:    "an attempt that has lost its run lock does not start (L8 in docs/design.md)",
+		Rule:    "an attempt that has lost its run lock does not start",
 		File:    "schedule/runner.go",
 		Old:     "if g.Repeatable && ctx.Err() != nil {",
 		New:     "if ctx == nil {",
@@ -49,7 +49,7 @@ var scheduleMutants = []Mutant{
 	},
 	{
 		Name:    "catch-up: tick records expire too early",
-		Rule:    "tick records outlive the catch-up window (L11 in docs/design.md)",
+		Rule:    "tick records outlive the catch-up window",
 		File:    "schedule/internal/claim/tick.go",
 		Old:     "max(MinRecordTTL, t.minRecordTTL, t.catchUp+catchUpMargin)",
 		New:     "MinRecordTTL",

@@ -4,7 +4,7 @@ package mutants
 var waitMutants = []Mutant{
 	{
 		Name:    "a waiting tick is committed before the run lock",
-		Rule:    "L14: a tick that waits has no record",
+		Rule:    "a tick that waits has no record",
 		File:    "schedule/internal/claim/commit.go",
 		Old:     "if c.WaitForRun && t.Retry.Number == 0 {",
 		New:     "if onTime = false; false {",
@@ -13,7 +13,7 @@ var waitMutants = []Mutant{
 	},
 	{
 		Name:    "a waiting tick starts although the next is due",
-		Rule:    "L15: only the newest tick waits",
+		Rule:    "only the newest tick waits",
 		File:    "schedule/internal/recovery/decide.go",
 		Old:     " && f.replaced",
 		New:     " && false",
@@ -22,7 +22,7 @@ var waitMutants = []Mutant{
 	},
 	{
 		Name:    "a waiting tick is skipped without a commit",
-		Rule:    "L16: a skip is committed on a majority",
+		Rule:    "a skip is committed on a majority",
 		File:    "schedule/internal/claim/late.go",
 		Old:     "!l.close(ctx, ticks, script.StateSkip)",
 		New:     "false",

@@ -149,6 +149,9 @@ func (r Snapshot) LastToken() (token uint64) {
 // CancelToken returns a fencing token that covers every run that has started. A token encodes the
 // time of its claim. So if a node has restarted since the last recorded claim, the time of that
 // restart covers the runs whose records it has lost. Later claims get larger tokens; see claim.lua.
+//
+// The token can still miss a run under OverlapAllow whose record no answering node has, if its
+// replica's clock is fast or a node has just restarted with old data.
 func (r Snapshot) CancelToken(now time.Time) uint64 {
 	var restarted int64
 	for _, j := range r.nodes {

@@ -9,6 +9,10 @@ import (
 
 // This file decides about records that are no majority of the nodes only because some nodes are
 // joining, or have just joined. A replica with the previous list of nodes leaves such records.
+//
+// If such a replica crashes during its commit, the tick is reported as lost. If it serves a request
+// with a long run under OverlapAllow, neither a result nor a run lock shows that, and the outcome
+// is unknown.
 
 // StaysUndecided reports whether reading again cannot change a verdict of LateUndecided. That is
 // so if all nodes except the joining ones were read, and a majority has data for the tick. The

@@ -14,6 +14,9 @@ import (
 // This file says what a job with a checkpoint owes, for readers that cannot reach its database.
 // Replicas report their copies of the checkpoint, and later runs correct those reports. No replica
 // decides by the result whether a scheduled tick runs.
+//
+// A report can be stale, so it only explains, and refuses requests early. It lacks the database's
+// error, which may hold secrets.
 
 // ReportInterval is how often a replica repeats a report of owed ticks that has not changed.
 const ReportInterval = 2 * time.Minute

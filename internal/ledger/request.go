@@ -14,6 +14,11 @@ import (
 // A rerun is the only commit that replaces a record which was on a majority. If it reaches only a
 // minority, it can destroy the first run's majority, so that the tick looks free. The rules Q1 to
 // Q18 prevent that. integration/model/request/config.go states them, and that model checks them.
+//
+// Three rare cases remain. A rerun that reaches only a minority can make its tick appear lost. Two
+// concurrent reruns can both run if a node with a slow clock accepts the first, and then restarts
+// empty. And the outcome is unknown on healthy nodes if the tick is older than the rest of the
+// history, and is dropped before the caller reads it.
 
 // A RequestVerdict says whether a replica may serve a request.
 type RequestVerdict uint8

@@ -152,6 +152,9 @@ const handledWithin = 2 * time.Minute
 //
 // But a handled tick was on a majority. So it was not handled if a majority has kept its data, and
 // lacks the tick.
+//
+// This is an estimate. After such a restart, a new replica can leave a frequent job's tick
+// unreported, and can report a rare job's tick as lost although it ran or was reported before.
 func (r Snapshot) wasHandled(at int64) bool {
 	restart, later, lacking := r.restartTime(), false, 0
 	for i, j := range r.nodes {

@@ -12,6 +12,9 @@ const MinSetback = time.Minute
 
 // BlockedUntil returns the time up to which a majority of the nodes has recorded ticks that are not
 // due yet, or zero. No node accepts a tick early, so their clocks have been set back since.
+//
+// No replica can know which time was right. Ignoring those records would repeat ticks if the step
+// back is the error. So replicas only warn, and an operator resets the nodes.
 func (r Snapshot) BlockedUntil() time.Time {
 	until := -r.majority(func(j *script.Job) int64 { return -blockedUntil(j) })
 	if until <= 0 {

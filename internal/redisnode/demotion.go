@@ -84,6 +84,8 @@ func (n *RedisNode) leaveDemoted() {
 // closeReplicaConnections makes a user's client close the connections for pipelines that lead to a
 // replica. go-redis has no call for that. But it must close a connection on which a reply was not
 // read to its end, so each connection is asked for INFO, and the reply of a replica is abandoned.
+//
+// The hooks of that client see one error for each such connection.
 func (n *RedisNode) closeReplicaConnections() {
 	defer func() { _ = recover() }() // the next batch reports a panic in a user's hook
 	ctx, cancel := context.WithTimeout(context.Background(), n.connectTimeout)

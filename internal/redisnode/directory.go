@@ -62,6 +62,8 @@ const maxOthersAsked = 3
 
 // A seedDirectory reads CLUSTER SLOTS itself: first from the configured address, which is the seed,
 // and later also from the members that it has learned of.
+//
+// go-redis could read it too, but a malformed reply could then crash the process.
 type seedDirectory struct {
 	dialer *nodeDialer
 	slot   int

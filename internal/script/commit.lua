@@ -3,7 +3,7 @@
 --
 -- It replaces the record of another claim if ours has the larger fencing token. The client has
 -- already checked that the other record cannot be on a majority. Without this rule, the record of a
--- dead replica would block the tick forever (docs/design.md, T2).
+-- dead replica would block the tick forever.
 --
 -- KEYS  1 claim lock  2 hash with the fencing counter and the ticks  3 ql:node
 -- ARGV  1 owner token  2 the claim's fencing token
@@ -47,7 +47,7 @@ if deadline > 0 then
   local clock = call('TIME')
   local now = clock[1] * 1000 + math.floor(clock[2] / 1000)
   expired = now > deadline
-  newest = math.max(newest, now) -- the mark must cover the time of the request (Q2)
+  newest = math.max(newest, now) -- the mark must cover the time of the request
 end
 
 local function isLater(text, fencing)

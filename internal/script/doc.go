@@ -33,6 +33,9 @@
 //
 // Every script must be idempotent, because an application's own client may repeat a command.
 //
+// Scripts keep fencing tokens as strings where they can, because Lua converts numbers to text
+// slowly, and rounds those with 16 digits.
+//
 // A reply is one short string, and all nodes share the same arguments. With go-redis this costs
 // about two allocations per command. Array replies and per-node arguments would cost fifteen.
 //

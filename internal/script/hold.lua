@@ -2,6 +2,9 @@
 -- the first and the last of their scheduled times, and its expiry, all in ms. A hold that is still
 -- in force is widened, because several operators may be at work.
 --
+-- Only a tick's record lets two operators agree on one rerun. Safety does not depend on the hold: a
+-- tick whose record is gone is not rerun.
+--
 -- KEYS  1 hash with the fencing counter and the ticks
 -- ARGV  1 the first scheduled time, ms  2 the last  3 how long the hold lasts, ms
 --

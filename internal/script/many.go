@@ -9,6 +9,9 @@ import (
 // arguments of the first lock, followed by only the per-lock ones of each further lock. The other
 // keys and arguments must be the same for all locks.
 //
+// Nodes otherwise spend most of their time setting up scripts. Redis functions have the same cost,
+// and plain commands cannot compare and set.
+//
 // The reply is an array. Its first element is the head: the part after the letter that all replies
 // share. One element per lock follows, in order, with the single-lock reply minus the head. An
 // empty element means an error; send that lock's call again on its own.

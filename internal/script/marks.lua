@@ -10,6 +10,19 @@
 --
 -- Marks share 4,096 fields, so that new marks find and remove expired ones. The field is 'm' and 3
 -- digits of the SHA-1 of the hash's key. A mark is ' <12 further digits>:<time, ms>:<expiry, ms>'.
+--
+-- Marks are written under any policy, because the policy can change. Watching evicted_keys would
+-- trust no job beside a busy cache. Distrusting all ticks that are older than the hash would cost
+-- the tick after each eviction. Hashes without a TTL would pile up, and the allkeys policies evict
+-- them too. Locks have no marks, which would double their writes.
+--
+-- Eviction can still make a tick run twice in four cases:
+-- - The restart guard is off or the node refuses INFO, or the job uses an Elector or an unbound
+--   Locker.
+-- - The job has WithAttempts, and its run lock or its result is evicted.
+-- - The job's WithSpread changes, and the record of the run with the old offset is evicted.
+-- - With several nodes, a replica fails during its commit, and two others race to replace it. A
+--   node evicts the claim lock of one before the other nodes have answered it.
 
 -- readMark returns the mark of a job, whose time is nil if it has none. It returns nil without
 -- ql:node. Up to the time unmarked, ms, earlier releases may have committed on an evicting node.

@@ -5,6 +5,10 @@
 -- lagging Redis replicas. The floor of fencing tokens rises too, because tokens from the previous
 -- dataset may have been that much further ahead.
 --
+-- A client writes only its own MaxTTL, and not the largest that it has seen, or an operator could
+-- never lower a wrong one. Voting earlier for clients with a smaller value would need another field
+-- and another rule, and would help only once.
+--
 -- This fragment is prepended to node.lua, swap.lua and admit.lua. The function takes the key and
 -- fields of ql:node, and the client's MaxTTL in ms. It writes any changes, and returns the current
 -- values of from, max and floor.

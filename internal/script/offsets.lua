@@ -3,6 +3,9 @@
 --
 -- A record's period is its time minus the offset in its owner token. The field offsets lists those
 -- offsets, each between spaces, so that a claim knows at which times its period can be stored.
+--
+-- Recording the ticks of 09:02 and 09:07 both as 09:00 would be simpler, but earlier releases would
+-- not find such a record. Nor would they ever prune a field for each tick.
 
 -- offsetOf returns the offset, in seconds, in an owner token, a tick record or a run result. It
 -- returns nil if there is none; see ledger.OffsetOf.

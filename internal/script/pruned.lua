@@ -1,6 +1,9 @@
 -- pruned: counts the ticks that leave a job's history while they are missed, lost or failed. No
 -- claim depends on the counts. This fragment is prepended to the scripts that write or read them.
 --
+-- An incident outlives the history of a frequent job. Keeping its records instead would slow down
+-- every commit just after an outage.
+--
 -- The field pruned has a line for each span of such ticks, in the order of their creation: miss,
 -- lost or fail; the count; the first and the last scheduled time, ms; and the cause. That is the
 -- number of a ledger.Cause, or the first line of an error, or empty.

@@ -1,6 +1,8 @@
 -- result: stores the result of a run in the field e<time>. It needs no lock, because a replica
 -- writes only the result of its own run. While a node is joining, scans also copy results.
 --
+-- The result is not part of the tick record, because the first release compares records as text.
+--
 -- KEYS  1 hash with the fencing counter and the ticks  2 the list of jobs
 -- ARGV  1 the tick's scheduled time, ms
 --       2 the run result: the claim's fencing token, the attempt number, the outcome, the start

@@ -42,8 +42,7 @@ const (
 // tick and has granted this claim. Without the grant, another commit could still arrive there.
 //
 // Records of different owners never add up. Records for which ours returns true are ignored: this
-// process wrote them and knows that it did not start the tick. See R1, R2 and R6 in
-// docs/design.md.
+// process wrote them and knows that it did not start the tick.
 func DecideTick(
 	reads []Read, ours func(owner string) bool,
 ) (verdict TickVerdict, owner, state string) {

@@ -11,8 +11,6 @@ import (
 // reads builds the Reads of a tick from a text with one word per node. "-" is a node that did not
 // answer. Otherwise the first letter is g (granted) or r (refused), and the second is k (has data
 // for the time of the tick) or u (does not). The owner of the tick record follows a colon.
-//
-// Labels such as R1 in the cases below refer to docs/design.md.
 func reads(script string) (all []vote.Read) {
 	for word := range strings.FieldsSeq(script) {
 		state, owner, _ := strings.Cut(word, ":")
@@ -38,14 +36,14 @@ func TestDecideTick(t *testing.T) {
 		{"too few were read", "gk - -", vote.TickUndecided, ""},
 		{"one owner on a majority", "gk:x gk:x gk", vote.TickTaken, "x"},
 		{"records count even on nodes that refused", "rk:x rk:x -", vote.TickTaken, "x"},
-		{"R2: records of different owners do not add up", "gk:x gk:y gk", vote.TickFree, ""},
-		{"T2: a dead replica's minority does not block the tick", "gk:x gk gk", vote.TickFree, ""},
+		{"records of different owners do not add up", "gk:x gk:y gk", vote.TickFree, ""},
+		{"a dead replica's minority does not block the tick", "gk:x gk gk", vote.TickFree, ""},
 		{"a record, and one node that was not read", "gk:x gk -", vote.TickUndecided, "x"},
-		{"R1: a node that refused does not count as read", "gk rk rk", vote.TickUndecided, ""},
-		{"R1: a refusal, and a record on another node", "gk:x gk rk", vote.TickUndecided, "x"},
-		{"T1: a dataset newer than the tick does not count as read", "gk gu gu", vote.TickUndecided, ""},
-		{"T1: all datasets are newer than the tick", "gu gu gu", vote.TickUndecided, ""},
-		{"T3: our own records of an attempt that did not start", "gk:ours gk:ours gk",
+		{"a node that refused does not count as read", "gk rk rk", vote.TickUndecided, ""},
+		{"a refusal, and a record on another node", "gk:x gk rk", vote.TickUndecided, "x"},
+		{"a dataset newer than the tick does not count as read", "gk gu gu", vote.TickUndecided, ""},
+		{"all datasets are newer than the tick", "gu gu gu", vote.TickUndecided, ""},
+		{"our own records of an attempt that did not start", "gk:ours gk:ours gk",
 			vote.TickFree, ""},
 		{"five nodes, two records, one down", "gk:x gk:x gk gk -", vote.TickUndecided, "x"},
 		{"five nodes, one record, one down", "gk:x gk gk gk -", vote.TickFree, ""},

@@ -104,10 +104,10 @@ const (
 // Stand reports whether the contender with this owner token leads a split vote. The contender with
 // the most nodes leads, and the random part of the token breaks a tie. Contenders that see the same
 // votes thus agree on one leader. Contenders that see different votes may both believe that they
-// lead, so each must call Stand again after every reply (docs/design.md, V1 and V4).
+// lead, so each must call Stand again after every reply.
 //
 // The standing is Unclear while pending replies could change it. Failed nodes count for no
-// contender, so ask them once more before acting on Trails (V2).
+// contender, so ask them once more before acting on Trails.
 func Stand(votes []Vote, token string) Standing {
 	var granted, pending int
 	for i := range votes {

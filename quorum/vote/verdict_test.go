@@ -211,8 +211,7 @@ func views(holders []rune) map[rune][]vote.Vote {
 	return seen
 }
 
-// If all contenders see the same votes, exactly one of them leads. That is why a split vote ends
-// (docs/design.md, V1).
+// If all contenders see the same votes, exactly one of them leads. That is why a split vote ends.
 func TestExactlyOneLeads(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -7,6 +7,9 @@ import (
 
 // A gate admits a limited number of callers, in the order of their arrival. Unlike the capacity of
 // a channel, the limit may change: an application can resize its pool at any time.
+//
+// The Store enforces its limit itself, because a wrapper can hide MaxTransactions from the
+// Scheduler, and Schedulers can share a Store.
 type gate struct {
 	limit  func() int
 	inside atomic.Int32

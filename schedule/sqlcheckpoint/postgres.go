@@ -16,6 +16,9 @@ import (
 //
 // It also lowers two timeouts to $6 ms until the transaction ends: for a replica that stalls
 // between statements, and for one that stalls while it reads rows. PostgreSQL 11 lacks the latter.
+//
+// On Linux, tcp_user_timeout also keeps failed keepalives from closing the connection before the
+// deadline. A lower value would end a job that reads its rows slowly.
 const postgresMove = `WITH settings AS (
 	SELECT current_setting('lock_timeout') AS lock_timeout, set_config('lock_timeout', '10', true),
 		set_config('idle_in_transaction_session_timeout', least($6::bigint, nullif(1000 * extract(

@@ -28,6 +28,10 @@ func (s sqliteSession) move(ctx context.Context, m move) error {
 // guardSQLite gives each table temporary triggers, which only this connection has. They refuse
 // writes unless the row exists that move inserts and a rollback removes. SQLite cannot turn
 // autocommit off, and a commit hook would depend on the driver and replace the application's.
+//
+// Each table thus makes a tick slower. There is no guard before SQLite 3.37, with Config.Begin, or
+// for a virtual table: writes after a rollback commit, and the retry repeats them. A replica that
+// freezes in its transaction blocks all writes until it continues or exits.
 func guardSQLite(ctx context.Context, conn *sql.Conn) (undo string, err error) {
 	tables, err := sqliteTables(ctx, conn)
 	if err != nil {

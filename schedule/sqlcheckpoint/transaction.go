@@ -39,6 +39,14 @@ func (t *transaction) start(ctx context.Context, m move) error {
 
 // finish commits the transaction if the job has succeeded and left it open. Commit alone would
 // report success after the job has sent ROLLBACK as a statement.
+//
+// So the store sets a savepoint before the job, and releases it here. Reading the checkpoint again
+// would miss a COMMIT. A wrapper around sql.Tx would see neither, nor fit libraries that take a
+// *sql.Tx.
+//
+// A job that ends the transaction gets an error. After its commit the tick is done, and after its
+// rollback the tick is retried. On PostgreSQL, statements after a ROLLBACK in SQL text commit on
+// their own. On MySQL, a job that commits and also ignores an SQL error can lose its later writes.
 func (t *transaction) finish(ctx context.Context, jobErr error) error {
 	_, err := t.session.tx().ExecContext(ctx, "RELEASE "+savepoint)
 	ended := err != nil && ctx.Err() == nil &&

@@ -13,6 +13,9 @@ const driverWait = time.Second
 
 // A watchdog frees one call of Advance from a connection that does not answer. lib/pq ignores its
 // context while it waits for a reply, and so does the MySQL driver during COMMIT and ROLLBACK.
+//
+// Package sql cannot close a connection that is in use, so it keeps its place in the pool until TCP
+// gives up. A job that merely ignores its context is not abandoned, so that runs do not overlap.
 type watchdog struct {
 	inJob atomic.Pointer[transaction] // set while the job's function runs
 }

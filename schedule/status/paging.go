@@ -17,6 +17,8 @@ const maxKeptQuery = 100
 
 // A listState is what the visitor has selected in the list of jobs. The pages of jobs and actions
 // keep it in their addresses, so that "All jobs" leads back to the same place.
+//
+// A job's name is in the query too, because routers rewrite paths such as "..".
 type listState struct {
 	day    bool   // the 24-hour view
 	query  string // the search

@@ -7,8 +7,7 @@ const (
 	maxAttempts = 4
 )
 
-// Rules has a switch for each rule of the protocol. Labels such as P1 refer to
-// docs/design.md.
+// Rules has a switch for each rule of the protocol. Labels such as P1 refer to the package comment.
 type Rules struct {
 	// Majority: winning a round or extending a lock needs a majority of the nodes. Without this
 	// rule, half of the nodes, rounded down, are enough.

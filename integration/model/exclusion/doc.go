@@ -7,7 +7,7 @@
 // in any order. Nodes may restart, empty or from a snapshot.
 //
 // The model checks the elementary rules (majority, owner token, validity counted from the first
-// request, restart guard) and these rules from docs/design.md:
+// request, restart guard) and these rules:
 //
 //   - P1: a repair is subject to the same checks as an acquire.
 //   - P2: every attempt has a fresh owner token.

@@ -8,8 +8,7 @@ const (
 	maxAttempts = 3
 )
 
-// Rules has a switch for each rule of the protocol. Labels such as F1 refer to
-// docs/design.md.
+// Rules has a switch for each rule of the protocol. Labels such as F1 refer to the package comment.
 type Rules struct {
 	// GrantIncrements: every new grant increases the fencing counter (F1).
 	GrantIncrements bool

@@ -7,9 +7,10 @@
 // any moment, so the model needs no clock for holding and releasing. It assumes that a node that
 // lost its data does not vote until the locks it lost have ended; package exclusion checks that.
 //
-// The model checks the raise and these rules from docs/design.md:
+// The model checks the raise and these rules:
 //
 //   - F1: every grant increases the counter.
 //   - F2: a proposal is capped by the node's time, and a node that lost its counter starts above
 //     every token that it can have issued.
+//   - F3: tokens grow even if a key that was repaired or granted late lacks the raised token.
 package fencing

@@ -10,24 +10,25 @@ const (
 
 // Rules has a switch for each rule of the protocol.
 type Rules struct {
-	// StartInOrder: a replica that got the run lock after its commit starts the run only if the job
-	// has not been claimed since.
+	// StartInOrder (L1): a replica that got the run lock after its commit starts the run only if
+	// the job has not been claimed since.
 	StartInOrder bool
-	// CheckRunLock: a late claim leaves the tick alone while the run lock is held.
+	// CheckRunLock (L3): a late claim leaves the tick alone while the run lock is held.
 	CheckRunLock bool
-	// CheckAfterClaim: the replica checks the run lock after it has won the claim lock, not before.
+	// CheckAfterClaim (L2): the replica checks the run lock after it has won the claim lock, not
+	// before.
 	CheckAfterClaim bool
-	// ResultBeforeRelease: a node stores the run result before it releases the run lock.
+	// ResultBeforeRelease (L4): a node stores the run result before it releases the run lock.
 	ResultBeforeRelease bool
-	// CommitSeesEnd: a node that records a tick as lost refuses a commit to run it.
+	// CommitSeesEnd (L13): a node that records a tick as lost refuses a commit to run it.
 	CommitSeesEnd bool
-	// SkipOldVersion: ticks of a version that stores no results are left alone.
+	// SkipOldVersion (L9): ticks of a version that stores no results are left alone.
 	SkipOldVersion bool
-	// DistrustNewDataset: a node that may have lost the tick's record does not count as read.
+	// DistrustNewDataset (L10): a node that may have lost the tick's record does not count as read.
 	DistrustNewDataset bool
-	// LongRecords: a tick's records do not expire while a replica may still claim it late.
+	// LongRecords (L11): a tick's records do not expire while a replica may still claim it late.
 	LongRecords bool
-	// OwnField: the state lost has its own field and does not overwrite the tick record.
+	// OwnField (L13): the state lost has its own field and does not overwrite the tick record.
 	OwnField bool
 	// NotBeforeDue: a node does not vote for a late claim before the tick is due by its clock.
 	NotBeforeDue bool
@@ -42,26 +43,27 @@ type Rules struct {
 
 	// These rules apply to ticks that may be retried.
 
-	// NotAfterEnd: a node that has a run result refuses the commit for another run.
+	// NotAfterEnd (L5): a node that has a run result refuses the commit for another run.
 	NotAfterEnd bool
-	// OnlyIntactNodes: if a tick may have run before, nodes that lost its record get no commit for
-	// a run.
+	// OnlyIntactNodes (L6): if a tick may have run before, nodes that lost its record get no commit
+	// for a run.
 	OnlyIntactNodes bool
-	// ConfirmedInTime: if a node lost the tick's record, its confirmation of a result counts only
-	// while the run lock is held.
+	// ConfirmedInTime (L7): if a node lost the tick's record, its confirmation of a result counts
+	// only while the run lock is held.
 	ConfirmedInTime bool
-	// StartWithLock: a replica that loses the run lock before the start gives up.
+	// StartWithLock (L8): a replica that loses the run lock before the start gives up.
 	StartWithLock bool
 	// CountAttempts: the next run has a larger number than any recorded run.
 	CountAttempts bool
 
 	// These rules apply to ticks that wait for the previous run.
 
-	// LockFirst: the run lock comes before the commit, so a tick that must wait gets no record.
+	// LockFirst (L14): the run lock comes before the commit, so a tick that must wait gets no
+	// record.
 	LockFirst bool
-	// OnlyNewest: a late claim skips the tick if, under the claim, the next tick is due.
+	// OnlyNewest (L15): a late claim skips the tick if, under the claim, the next tick is due.
 	OnlyNewest bool
-	// CommitSkip: the tick counts as skipped only after a commit on a majority.
+	// CommitSkip (L16): the tick counts as skipped only after a commit on a majority.
 	CommitSkip bool
 }
 

@@ -9,8 +9,7 @@ const (
 	maxTicks    = 2
 )
 
-// Rules has a switch for each rule of the protocol. Labels such as T2 refer to
-// docs/design.md.
+// Rules has a switch for each rule of the protocol. Labels such as T2 refer to the package comment.
 type Rules struct {
 	// CommitFirst: a tick runs only after a majority has accepted the commit. Without this rule,
 	// one node is enough.

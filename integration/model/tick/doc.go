@@ -6,7 +6,7 @@
 // replies are lost. A commit may arrive late, even after its replica has died. A claim may end at
 // any moment, so the only clock is the order of the ticks.
 //
-// The model checks these cases from docs/design.md:
+// The model checks these cases:
 //
 //   - T1: a node loses its records.
 //   - T2: replicas die during a commit.

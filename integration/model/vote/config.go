@@ -7,8 +7,7 @@ const (
 	maxAttempts = 6
 )
 
-// Rules has a switch for each rule of the protocol. Labels such as V2 refer to
-// docs/design.md.
+// Rules has a switch for each rule of the protocol. Labels such as V2 refer to the package comment.
 type Rules struct {
 	// Majority: a contender wins with a majority of the nodes. Without this rule, half of the
 	// nodes, rounded down, are enough.

@@ -5,6 +5,12 @@
 // The model has three or five nodes. Contenders ask all nodes, count the votes of each contender,
 // and then stay, ask again or yield. There is no clock. A reply may arrive at any time or be lost,
 // an acquire may arrive late, and a contender may die. A key remains until its contender releases
-// it, so a dead holder shows up as a lock that no contender can win. The model checks V1 to V4 of
-// docs/design.md.
+// it, so a dead holder shows up as a lock that no contender can win. The model checks these
+// failures:
+//
+//   - V1: contenders that see the same votes disagree on the leader.
+//   - V2: all contenders give up, because an answer was lost (a), the leader crashed (b), or it
+//     reaches only one node (c).
+//   - V3: the votes for two attempts of another client are added up.
+//   - V4: two contenders both believe that they lead, and neither checks again.
 package vote

@@ -10,8 +10,7 @@ import (
 
 // Each package of the root module stands in exactly one of the three lists below.
 
-// layers lists the product's packages from top to bottom, as the table in docs/design.md does. A
-// package may depend only on later ones.
+// layers lists the product's packages from top to bottom. A package may depend only on later ones.
 var layers = []string{
 	commandPath,
 	"schedule/cli",
@@ -101,9 +100,6 @@ var examples = []string{
 	"examples/service",
 }
 
-// nestedModules stand in the table of docs/design.md. The root module cannot import them.
-var nestedModules = []string{"schedule/otelquorumlock", "schedule/pgxcheckpoint"}
-
 func TestEveryPackageIsListedOnce(t *testing.T) {
 	t.Parallel()
 	unseen := slices.Concat(layers, testPackages, examples)
@@ -119,6 +115,7 @@ func TestEveryPackageIsListedOnce(t *testing.T) {
 	}
 }
 
+// The table in docs/design.md may leave out internal packages.
 func TestTheDesignListsTheLayersInOrder(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../../docs/design.md")
@@ -129,11 +126,12 @@ func TestTheDesignListsTheLayersInOrder(t *testing.T) {
 	table, _, _ = strings.Cut(table, "\n\n")
 	var got []string
 	for _, row := range regexp.MustCompile("(?m)^`(.+?)` \\|").FindAllStringSubmatch(table, -1) {
-		if !slices.Contains(nestedModules, row[1]) {
-			got = append(got, row[1])
-		}
+		got = append(got, row[1])
 	}
-	if !slices.Equal(got, layers) {
-		t.Errorf("docs/design.md lists\n%q, want\n%q", got, layers)
+	want := slices.DeleteFunc(slices.Clone(layers), func(path string) bool {
+		return strings.Contains(path, "internal/") && !slices.Contains(got, path)
+	})
+	if !slices.Equal(got, want) {
+		t.Errorf("docs/design.md lists\n%q, want\n%q", got, want)
 	}
 }

@@ -8,6 +8,9 @@
 // time. After a restart, the node still receives the messages that were in flight, as if every
 // client had retried them. This is deliberately worse than TCP.
 //
+// Copies of the scripts in Go would be faster, but simulations would then pass with a broken
+// script.
+//
 // # Design
 //
 //	engine -> Link.Exec ~~ request ~~> inbox -> scripts -> dataset     (Node)

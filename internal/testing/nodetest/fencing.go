@@ -11,8 +11,8 @@ import (
 //
 //	max(counter + 1, min(proposed, TIME + allow), floor)
 //
-// where floor is the larger of the floor in ql:node and TIME minus half the counter's TTL (F1, F2
-// and F4 in docs/design.md). The reply contains the node's TIME.
+// where floor is the larger of the floor in ql:node and TIME minus half the counter's TTL. The
+// reply contains the node's TIME.
 type counterCase struct {
 	name     string
 	counter  uint64 // 0: none

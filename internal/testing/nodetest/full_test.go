@@ -28,7 +28,7 @@ func TestFullRedis(t *testing.T) {
 }
 
 // checkFull checks that a node at maxmemory extends and releases locks, and refuses commands that
-// need memory (F5 in docs/design.md).
+// need memory.
 func checkFull(t *testing.T, s Subject, fill func()) {
 	t.Helper()
 	f := newFixture(t, s)

@@ -46,8 +46,7 @@ func TestRedisReplica(t *testing.T) {
 		follow: replicaOf(servers[0]), promote: replicaOf(nil)})
 }
 
-// checkReplica checks what the restart guard assumes about Redis replicas and their promotion (G2
-// and G3 in docs/design.md).
+// checkReplica checks what the restart guard assumes about Redis replicas and their promotion.
 func checkReplica(t *testing.T, p pair) {
 	t.Helper()
 	const maxTTL = time.Minute

@@ -21,6 +21,9 @@ import (
 // If most nodes seem to have stepped together, the local clock is at fault: it stops while a
 // machine is suspended. The nodes then keep voting, and the step is subtracted from the validity of
 // this client's locks.
+//
+// A single node is always most nodes. Its step shortens or ends the locks, which is safe. A step
+// goes unnoticed until a client that knew the node contacts it.
 
 var errClockStepped = errors.New("its clock was stepped")
 

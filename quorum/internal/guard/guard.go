@@ -20,10 +20,17 @@ import (
 // data belongs to, and when the dataset may start to vote. A batch with guarded calls passes the
 // expected ID to the scripts, and ends with INFO replication on the same connection. An ID is never
 // reused. So if INFO shows the expected ID at the end, every call before it ran on that dataset.
-// See docs/guarantees.md.
 //
-// Without master_replid the guard uses a weaker ID: the run ID, or a constant. See limitationOf for
-// what the guard misses then, and admitWithoutInfo for nodes that refuse INFO.
+// Without master_replid the guard uses a weaker ID: the run ID, or a constant. Refusing such
+// servers would leave their users only DisableRestartGuard. With a run ID, the guard misses a
+// promoted Redis replica beside a primary that still serves, and a failover and failback that no
+// client saw. With a constant, or a run ID that survives restarts, it also misses stale data after
+// a restart or failover. See admitWithoutInfo for nodes that refuse INFO. The guard notices nothing
+// for a user that may use neither INFO nor ql:noinfo.
+//
+// If only the client compared the ID, a node that may not vote would still set the key. If an
+// address leads to another server for a while, only a client that saw the other server notices that
+// the first one lacks the locks taken meanwhile.
 type Guard struct {
 	*link
 	index    int

@@ -10,6 +10,11 @@ import (
 // An origin is the evidence that a dataset with a new ID lacks no write of the previous one. With
 // such evidence admit.lua keeps the node's record, and starts no quarantine. The script also checks
 // that the node never had a Redis replica.
+//
+// A server gets a new ID without a restart, for example for a remote backup. Its data is intact if
+// total_net_repl_input_bytes is unchanged, which only CONFIG RESETSTAT can falsify. master_replid2
+// would not do, because Redis clears it. The settings for TrustAOF come from CONFIG GET, because
+// INFO shows the file as off while it loads.
 type origin struct {
 	identity string // of the dataset; "" if nothing is known
 	process  string // changes with a restart, and when replication replaces data; "" if unknown
@@ -45,6 +50,10 @@ func notDurable(details redisnode.ServerInfo) string {
 // observeSync remembers whether the server's file may lack writes. The settings after a restart do
 // not show that, because a restart undoes CONFIG SET. A file that was switched on again is complete
 // only after its rewrite.
+//
+// Clients notice within 25 s that CONFIG SET has turned syncing off: maxInfoAge, plus the time to
+// the next health check. After "appendonly no" the server cannot store that fact, so other clients
+// trust the restarted server until one that saw the setting has reconnected.
 func (g *Guard) observeSync(details redisnode.ServerInfo) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -32,8 +32,7 @@ const (
 // the servers in INFO, and ql:node records the largest number ever seen.
 //
 // A promoted replica also has the keys of held locks. Those keys prove nothing until its quarantine
-// ends, because the old primary may still grant the same lock to another client. See G3 in
-// docs/design.md.
+// ends, because the old primary may still grant the same lock to another client.
 //
 // Guarded by Guard.mu.
 type replicaSet struct {

@@ -31,7 +31,8 @@ const (
 //
 // The health check keeps a Pub/Sub subscription open, because only such a connection reports a
 // break without a request. An idle client thus notices a restart within a second, a power failure
-// within about 8 s, and a flush within 10 s.
+// within about 8 s, and a flush within 10 s. The waiters' connection would not do, because their
+// subscriptions come and go.
 //
 // The fields after triedAt are guarded by member.mu.
 type healthCheck struct {

@@ -26,9 +26,8 @@ type pendingRelease struct {
 
 	// repliesNeeded is how many replies it takes until no earlier request can still be in transit.
 	// It is 0 if all earlier requests were answered. A request in transit can set the key after it
-	// was released, or after another client's key has expired (P3 in docs/design.md).
-	// Such a release stays pending past the TTL: a paused node runs its requests when it resumes,
-	// however late that is.
+	// was released, or after another client's key has expired. Such a release stays pending past
+	// the TTL: a paused node runs its requests when it resumes, however late that is.
 	repliesNeeded int
 
 	notBefore time.Time

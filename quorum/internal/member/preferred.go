@@ -23,11 +23,14 @@ const (
 
 // preferred is the majority of the nodes that gets every request at once. Under load, requests to
 // the other nodes are held back, and are never sent if they are withdrawn in the meantime. A lock
-// that is released within milliseconds thus costs those nodes nothing (decision 12 in
-// docs/design.md). Without load, no request is held back.
+// that is released within milliseconds thus costs those nodes nothing. Without load, no request is
+// held back.
 //
 // The majority is chosen at random, so that the clients of a service spread over the nodes. A node
 // is replaced if it does not vote, stalls, or is much slower than another node.
+//
+// In return, a loser may get its answer later, and fencing tokens need their extra round more
+// often. Load is a rate and not the size of a batch, because one busy caller never fills a batch.
 type preferred struct {
 	members     []*member
 	nodes       atomic.Uint64 // a vote.Set

@@ -21,6 +21,9 @@ const (
 // calls into go-redis need a deep stack. Growing the stack of a new goroutine for every batch took
 // a sixth of a single caller's CPU time.
 //
+// Callers leave the sending to workers, because a user's go-redis client can block past its
+// context.
+//
 // An idle worker has no reference to the group, which can therefore be garbage collected.
 type workers struct {
 	idle        chan func() // idle workers receive from it

@@ -14,9 +14,8 @@ import (
 // prevents two clients from holding the same lock.
 //
 // The scenarios stay within the assumptions of the guarantee. Before the first clock step, every
-// client has contacted every node, and every node knows every client's MaxTTL (P8 and P6 in
-// docs/design.md). No two steps have the same size, because a client would attribute the
-// same step on most nodes to its own clock.
+// client has contacted every node, and every node knows every client's MaxTTL. No two steps have
+// the same size, because a client would attribute the same step on most nodes to its own clock.
 
 // maxTTL returns the MaxTTL of a client. Without DataLoss, all clients have the same.
 func (cl *cluster) maxTTL(client string) time.Duration {

@@ -3,5 +3,9 @@
 // The command calls [Rerun] and waits. The status page starts a [Batch], which calls Rerun in the
 // background and keeps the results. Each single rerun goes through package operate.
 //
+// A rerun takes no slot, so the caller sets the pace by waiting for results. Each request names the
+// fencing token that the operator saw, so two operators do not run a tick twice. The nodes store no
+// queue: after an interruption, the history shows what is left.
+//
 // Of the scheduler's packages, this one may import backend, claim, operate and spec.
 package bulk

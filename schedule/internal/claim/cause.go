@@ -9,6 +9,9 @@ import (
 
 // Causes remembers why this replica last failed to start ticks of a job. That explains missed ticks
 // and decides nothing, so concurrent calls may lose a note.
+//
+// A report has a cause only if the reporting replica has tried to start the tick. It never stores
+// the source's error, which may hold secrets.
 type Causes struct{ latest atomic.Pointer[causeNote] }
 
 type causeNote struct {

@@ -18,10 +18,9 @@ const (
 	maxPeers = 16
 )
 
-// peers tracks the replicas that have recently won ticks of a job. For each tick, all replicas
-// rank themselves and their peers in the same order (rendezvous hashing), and the first one gets a
-// head start. Votes then rarely split, and the other replicas find the tick taken in one round
-// (decision 25 in docs/design.md).
+// peers tracks the replicas that have recently won ticks of a job. For each tick, all replicas rank
+// themselves and their peers in the same order (rendezvous hashing), and the first one gets a head
+// start. Votes then rarely split, and the other replicas find the tick taken in one round.
 //
 // The ranking is only a hint: every replica still claims every tick, and the nodes decide. It
 // applies only while the roster lists no peers for the job. The zero value has no peers.

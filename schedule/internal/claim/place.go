@@ -11,6 +11,8 @@ import (
 // A place is where a job's ticks stand in the queue for slots: at the first of the ticks that the
 // job has lost in a row, or else at their own time. Under overload, the jobs therefore take turns.
 // All replicas see the same ticks taken, so their queues have about the same order.
+//
+// With only their own times, overload would always cost the jobs with the largest spread.
 type place struct {
 	mu       sync.Mutex // guards the fields below
 	since    time.Time  // the oldest tick after the last one that was taken; zero if there is none

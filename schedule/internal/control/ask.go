@@ -10,6 +10,9 @@ import (
 // The nodes may know nothing of a job that a replica has: the replica has not started yet, its
 // announcement is on the way, or the nodes have lost their data. So before an operator's call
 // refuses a job as unknown, it writes a question, and each replica that has the job answers.
+//
+// A replica cannot announce its jobs before Start instead, because their ticks would count as
+// missed.
 
 const (
 	// questionTTL spans two polls, so that a replica without Pub/Sub also sees the question.

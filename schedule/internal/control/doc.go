@@ -28,6 +28,10 @@
 // get a job's pause and cancel records with their own reads of the nodes, and use the copy only if
 // it is newer. That is the case when the nodes have lost their data and are not yet repaired.
 //
+// All records are in one hash, so that one message polls all jobs. Old records are evicted and not
+// paged, because earlier releases read all at once. Operators do not take the claim lock, or their
+// actions would fail during a quarantine.
+//
 // The operator's side is package operate. control.lua describes the stored records.
 //
 // Of the scheduler's packages, this one may import only backend.

@@ -109,6 +109,10 @@ var started = []ledger.Status{
 // ranPlain returns how far replicas without checkpoints have run the job, or the zero time. from is
 // the oldest owed tick. It stops before a tick that they are known not to have run. Ticks that the
 // history has forgotten count as run if a later one has run. A backfill repeats all such ticks.
+//
+// A tick of such a replica runs again if Redis loses the history before a replica with checkpoints
+// has read it. During a long rollback, owed ticks can drop out of the history, and then count as
+// done.
 func (f facts) ranPlain(from time.Time) (through time.Time) {
 	if f.lacksCommit() || f.plan.isBackfilling(f.checkpoint) {
 		return through

@@ -29,6 +29,14 @@
 // another replica has committed the tick. So a healthy tick costs only its transaction. So does a
 // tick of a backlog that directly follows the replica's own commit.
 //
+// All owed ticks run, and not only the newest, whose key would change between attempts. Neither the
+// checkpoint nor the key has the offset of WithSpread, or a new spread would make periods overlap.
+// Replicas of all releases share the table, so Done and Next must suffice.
+//
+// If a checkpoint moves back, a backfill, a restore and a stale standby all look alike. So replicas
+// warn, and continue from it. If Redis loses data, the history can show a committed tick as open or
+// failed, or omit a Skip.
+//
 // A period starts where the last one ended (plan.previous). Only Job.move and Job.commit can leave
 // a gap in a stored checkpoint, and both log the gap before they commit. A row's Since leaves a gap
 // only on evidence that the row was absent (plan.enabledAt).

@@ -246,6 +246,9 @@ func (l *loop) nextPoll() time.Time {
 
 // nextLook is nextPoll for a tick that has met a lock or a quarantine. A watcher also looks when
 // that would end, because the holder may have died. left is the time until then, or 0 if unknown.
+//
+// So a crash costs only the TTL. Every way to resume sooner lets two live runs overlap: neither a
+// free row lock nor a closed connection proves a death.
 func (l *loop) nextLook(left time.Duration) time.Time {
 	if !l.config.Claimer.Rank.Watches() {
 		return l.nextPoll()

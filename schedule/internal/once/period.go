@@ -29,6 +29,9 @@ func (p plan) floor(t time.Time) time.Time {
 
 // isMark reports whether a Done is a millisecond after a scheduled time. The next period then
 // starts at that scheduled time, although its tick has not committed.
+//
+// If the schedule changes right after Skip, the mark is not recognized, and the next period starts
+// a millisecond late.
 func (p plan) isMark(done time.Time) bool {
 	all := p.spec.WithoutStart()
 	return all.Has(done.Add(-ms)) && !all.Has(done)
@@ -124,6 +127,11 @@ func (p plan) scheduledTime(r ledger.Run) time.Time {
 // A failover can lose a new checkpoint. So the copy holds if no tick is due, or if it shows no
 // commit yet. Any other copy may be outdated, and must not bring ticks back. A reminder that ran
 // at once can lose its commit too, so it starts anew, as it would on a replica that restarts.
+//
+// A checkpoint that is lost after its first commit looks like one that an operator has deleted, so
+// replicas only warn. A period that has just committed can repeat if the checkpoint is deleted
+// while replicas have the job, or if a retired job returns between a manual run and its next tick.
+// If it is deleted after the job was removed, no replica logs the gap.
 func (p plan) replacement(known Checkpoint, now time.Time) Checkpoint {
 	c, late := known, now.Sub(p.due(p.oldest(known)))
 	hasCommit := !p.spec.HasOneTick() && p.spec.Has(known.Done)

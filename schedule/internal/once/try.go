@@ -169,6 +169,8 @@ func (p places) release() {
 //
 // Retries get only half of the slots, and one of those is left for a tick's first retry. So jobs
 // that keep failing, however slowly, leave slots and connections to the others.
+//
+// A first attempt that hangs looks like a long run, so only its timeout limits it.
 func (l *loop) pools() (pools []*slots.Pool) {
 	d, failures := l.driver, l.attempts.count+l.attempts.probes
 	if failures > 1 {

@@ -18,8 +18,11 @@ import (
 //
 // The watchers of a job therefore refresh it about twice a minute. A refresh writes only where the
 // schedule differs. While replicas disagree, the stored schedule alternates and its time restarts,
-// so it never covers a time at which no replica had that schedule
-// (decision 26 in docs/design.md).
+// so it never covers a time at which no replica had that schedule.
+//
+// A write on every refresh would grow the append-only file of an idle service. Remove leaves the
+// schedule, because one replica cannot know that the others remove the job too. If replicas
+// disagree and then all stop within a minute, that outage can go unreported.
 
 const (
 	// minRefreshInterval is the shortest time between two refreshes. The longest is twice that.

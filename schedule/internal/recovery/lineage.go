@@ -12,7 +12,12 @@ import (
 
 // A job's ticks count from when it got its schedule. But the schedule also inherits each earlier
 // tick that it shares with the schedule of that time. Ticks are compared without their offsets, so
-// a period keeps its one run if WithSpread changes (decision 46 in docs/design.md).
+// a period keeps its one run if WithSpread changes.
+//
+// If "09:00" becomes "09:00 and 17:00", an unfinished tick of 09:00 thus still counts. A replica
+// may have started after the edit, so it rebuilds the former ticks from the descriptions on the
+// nodes. A shortened description serves only if nothing but the offset has changed, and a deleted
+// row leaves nothing to inherit.
 
 // maxSinceLead is how far a row's Since may lie after the edit, by the database's clock. A later
 // Since means that the row was suspended, so it inherits nothing.

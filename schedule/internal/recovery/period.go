@@ -9,6 +9,10 @@ import (
 // periodRecords says whether the period of a tick without a run was handled with another offset. It
 // returns LateClosed if so, LateUndecided or LateForgotten if that is possible, and otherwise own.
 // claim.lua makes the same check for on-time claims.
+//
+// A period still runs with two offsets if its first run has left the history, or if the answering
+// nodes have lost both its record and the old offset. It is reported as lost if a new offset has
+// just moved it from before a restart, and the nodes have no run of it.
 func (v *view) periodRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerdict {
 	for _, then := range v.periods()[t.ID()-v.job.Spec.Bounds.Offset.Milliseconds()] {
 		if then == t.ID() {

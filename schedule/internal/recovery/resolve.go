@@ -20,6 +20,11 @@ var (
 // ticks, or starts one run. It returns the remaining backlog.
 //
 // Only the replica that commits ticks as missed or lost reports them.
+//
+// The commit needs a majority, or a replica that crashed after one write would silence all others.
+// The report is lost if the replica crashes or shuts down between its commit and the nodes'
+// confirmation, or if two replicas each commit it on a minority and a node then restarts. A
+// reporter only reads the run lock, because taking it would skip a tick that is due then.
 func (j *Job) resolveOne(ctx context.Context, b backlog, ticks []pastTick, now time.Time) backlog {
 	// A tick cannot be reported any more once the nodes have dropped the ticks that follow it.
 	urgent := len(ticks) > ticksPerScan && b.open[0].At.Before(ticks[len(ticks)-ticksPerScan].At)

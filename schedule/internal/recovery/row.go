@@ -98,6 +98,17 @@ func (j *Job) confirmed() bool {
 
 // rowStart returns the time after which the ticks of a row count. known is that time for a job of
 // Add: since when the nodes or this replica have had the schedule.
+//
+// Since reaches back only to the first use of a source, or the first deploy would repeat the
+// previous scheduler's work. A tick goes unreported in these cases:
+//   - No replica knew the row when the tick was due, and Since does not cover it.
+//   - The row got a later Since with the same times while no replica could read it. That looks like
+//     a row that was disabled until then. Otherwise a running replica ignores such a Since, because
+//     many tables have only updated_at.
+//   - All replicas stopped before they had stored the row's schedule, or that it was changed and
+//     changed back.
+//   - All nodes lost their data, and no replica is left that saw the row appear. Any other replica
+//     would report every finished reminder, so it only logs a warning.
 func (j *Job) rowStart(history func() ledger.JobHistory, known time.Time) time.Time {
 	since := j.Row.Since.Add(-time.Millisecond)
 	owed := later(later(since, j.Row.FirstUse), j.Scanner.config.Clock.Now().Add(-MaxRowAge))

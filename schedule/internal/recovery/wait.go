@@ -10,7 +10,7 @@ import (
 )
 
 // Under OverlapWait, a tick that meets a run gets no record, and so looks like a missed tick. This
-// file tells the two apart (decision 37 in docs/design.md).
+// file tells the two apart.
 
 // waitScanInterval is the time between two scans while a tick waits. They matter only if the run's
 // replica dies or shuts down; otherwise that replica scans when the run ends.

@@ -18,6 +18,23 @@ import (
 //
 // Each of the two scans can also wait minPassInterval for its pass. If the claim for the attempt or
 // the report fails, the next pass repeats it.
+//
+// With another healthy replica and nodes that answer promptly, a tick is reported within these
+// times. A TTL below 10 s counts as 10 s.
+//
+//   - Its replica dies during the run: TTL + 30 s.
+//   - It dies, and the job's ticks are at most 30 s apart: TTL + 50 s.
+//   - It dies within 40 s of RunNow or of a change of the schedule, or of Trigger or Rerun if Redis
+//     forbids Pub/Sub: TTL + 50 s.
+//   - It dies, and after restarts only a minority of the nodes has the tick's record: TTL + 30 s
+//     after Grace ends. A further attempt also waits for Grace.
+//   - It dies in a DurationJob under a Locker: two minutes after the interval and Grace have ended.
+//   - No replica ran the tick: two minutes after Grace ends or the next tick is due.
+//   - The nodes or all replicas were down: two minutes after the outage.
+//
+// A further attempt starts within TTL + 10 s, or TTL + 40 s just after a change of the schedule. It
+// also waits for a run in progress, and for a free slot. Package roster has the delay after the
+// death of all three watchers.
 const (
 	attemptWatchDelay, attemptWatchJitter = 10 * time.Second, 500 * time.Millisecond
 	lostWatchDelay, lostWatchJitter       = 20 * time.Second, 3 * time.Second

@@ -22,6 +22,9 @@ type pattern struct {
 // parsePattern parses the fields of a crontab. The result is nil for "@every". Everything but L, W
 // and # goes to the parser that gocron uses, so a crontab means what it means in gocron. The error
 // matches gocron.ErrCronJobParse.
+//
+// No existing tick may move, or it would run twice during an upgrade. Other parsers also lack some
+// of the days: hashicorp/cronexpr has no L-2, and netresearch/go-cron no FRIL.
 func parsePattern(text string, withSeconds bool) (*pattern, error) {
 	p := new(pattern)
 	hasDays, hasWeekdays := true, true
@@ -57,6 +60,8 @@ func parsePattern(text string, withSeconds bool) (*pattern, error) {
 
 // maxYearsApart is the longest time between two matches of a pattern: a fifth Monday in February
 // takes 40 years to recur across 2100, which is no leap year.
+//
+// gocron's parser gives up after five years, so a pattern searches by itself.
 const maxYearsApart = 40
 
 // next returns the first match after last, or zero if the pattern never matches.

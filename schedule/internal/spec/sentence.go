@@ -17,6 +17,9 @@ const ifDayExists = ", if the month has such a day"
 // Sentence returns the schedule in English for its author, such as "every week on Monday to Friday
 // at 09:00, Europe/Berlin". Unlike a Description it is never stored, so its wording may change.
 // New must have made the Spec.
+//
+// It comes from the parsed values that also give the ticks. A library would parse the text again in
+// its own dialect, and could describe other times than those that run.
 func (s Spec) Sentence() string {
 	var text string
 	switch c := s.baseCalendar().(type) {

@@ -15,6 +15,23 @@
 // A call that finds this replica leading needs no such proof, unless a waiting call can have
 // delayed it. It is refused only on evidence that another leader has fired its tick.
 //
+// A lost tick is then better than a repeated one. Waiting is an option because a waiting call
+// occupies a slot of gocron, and stops its job's timer. A new leader skips a tick in these cases:
+//
+//   - The tick was queued or starting on the leader that failed, or that leader has started any job
+//     since it was due. A standby cannot see which job.
+//   - gocron did not ask within 250 ms of the tick, because the process started later or an earlier
+//     call was waiting.
+//   - The new leader ran this job in an earlier term, and another leader has since run only other
+//     jobs. The call may then be for an old tick in gocron's queue.
+//   - The old leader's clock was set back shortly before its last run.
+//   - The tick was due during a restart of Redis that outlasted the lease.
+//   - The nodes cannot show that they have kept their data: nodes are joining, the restart guard is
+//     off, or Redis refuses INFO or may have evicted the mark.
+//
+// A wrong clock makes a late start repeat a tick only if the nodes also lose their data, or if the
+// previous leader lacked the option.
+//
 // The package does no I/O and reads no clock. Unless a comment says otherwise, a time is a wall
 // clock's reading since the Unix epoch.
 package takeover

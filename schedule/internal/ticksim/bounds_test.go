@@ -11,7 +11,8 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// The bounds of docs/guarantees.md. The first two count from the end of an interrupted run.
+// The bounds that watch.go in package recovery states. The first two count from the end of an
+// interrupted run.
 const (
 	attemptWithin = redlock.DefaultTTL + 10*time.Second
 	lostWithin    = redlock.DefaultTTL + 30*time.Second

@@ -63,9 +63,9 @@
 // nodes. It excuses nothing. Each tick of a minutely job runs. Each tick of a job every second
 // runs, or is skipped or reported while the slowness lasts.
 //
-// A checker accepts a deviation only with an excuse from excuses_test.go, which quotes
-// docs/guarantees.md. testdata has each test's usual share of each excuse, and a run fails if a
-// share doubles. QUORUMLOCK_TICK_RECORD=1 stores the shares of a run instead.
+// A checker accepts a deviation only with an excuse from excuses_test.go, which names an assumption
+// or a limit in docs/guarantees.md. testdata has each test's usual share of each excuse, and a run
+// fails if a share doubles. QUORUMLOCK_TICK_RECORD=1 stores the shares of a run instead.
 //
 // By default these tests simulate 90 minutes around the clock change, with 10 seeds, or with 2 in
 // TestOperator and TestTable. "make soak SUITE=simulation" uses 200 seeds, with whole days in

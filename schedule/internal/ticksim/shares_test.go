@@ -109,8 +109,8 @@ func TestEachExcuseCitesTheGuarantees(t *testing.T) {
 		if used[e.what] == 0 {
 			t.Logf("unused: %s", e.what)
 		}
-		if n := strings.Count(text, e.cites); n != 1 {
-			t.Errorf("%q cites %q, which docs/guarantees.md says %d times, want once", e.what, e.cites, n)
+		if !strings.Contains(text, "**"+string(e.limit)+"**") {
+			t.Errorf("%q relies on %q, which docs/guarantees.md does not have in bold", e.what, e.limit)
 		}
 	}
 }

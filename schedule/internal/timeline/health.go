@@ -10,6 +10,8 @@ import (
 // Failures returns the ticks that failed, or were missed, lost or displaced, since the last tick
 // that may have succeeded. Other skipped ticks neither count nor end the streak. Nor do paused,
 // unfinished and undecided ticks. A tick that the operator has given up ends it.
+//
+// If skipped ticks counted, a slow job would always raise an alert.
 func (h *History) Failures() (streak []ledger.TickStatus) {
 	for _, t := range h.Recent {
 		switch {
