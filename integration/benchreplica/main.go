@@ -4,7 +4,8 @@
 //	benchreplica quorumlock|once|gocron|river|dbos FIRST-TICK RUN-TIME
 //
 // FIRST-TICK is an RFC 3339 time. QUORUMLOCK_BENCH_REDIS holds the Redis addresses, separated by
-// commas, and QUORUMLOCK_BENCH_POSTGRES the PostgreSQL URL. Each line of output is an event of
+// commas, and QUORUMLOCK_BENCH_POSTGRES the PostgreSQL URL. QUORUMLOCK_BENCH_VARIANT may be
+// short-ttl or overlap, to change the options of quorumlock. Each line of output is an event of
 // bench/internal/schedulers.
 //
 // The program is outside ./bench so that the tests of the benchmark do not compile River.

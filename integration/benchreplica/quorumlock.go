@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"log/slog"
+	"os"
 	"strings"
 	"time"
 
@@ -57,8 +58,16 @@ func startScheduler(
 	ctx context.Context, s store, j job, option schedule.Option,
 	run func(context.Context, schedule.Tick) error, jobOptions ...schedule.JobOption,
 ) (func() error, error) {
-	client, err := redlock.New(redlock.Config{Addrs: strings.Split(s.redis, ","),
-		Logger: slog.New(slog.DiscardHandler)})
+	config := redlock.Config{Addrs: strings.Split(s.redis, ","),
+		Logger: slog.New(slog.DiscardHandler)}
+	switch os.Getenv("QUORUMLOCK_BENCH_VARIANT") {
+	case "short-ttl":
+		config.TTL = 2 * time.Second
+	case "overlap":
+		jobOptions = append(jobOptions,
+			schedule.WithOverlap(schedule.OverlapAllow), schedule.WithCatchUp(100, time.Hour))
+	}
+	client, err := redlock.New(config)
 	if err != nil {
 		return nil, err
 	}

@@ -26,7 +26,7 @@ import (
 
 const (
 	replicas    = 3
-	runTime     = 180 * time.Millisecond // ends between the ticks of two other services
+	runTime     = 190 * time.Millisecond // ends between the ticks of two other services
 	deployPause = 2 * time.Second
 	downtime    = 3 * time.Second
 	outage      = 10 * time.Second // of all replicas
@@ -47,16 +47,28 @@ const (
 	dbos       = "dbos"
 )
 
+// The variants of quorumlock, as benchreplica names them.
+const (
+	shortTTL = "short-ttl"
+	overlap  = "overlap"
+)
+
 // A scheduler is a library with its store.
 type scheduler struct {
 	name, library string
-	nodes         int // Redis servers
+	nodes         int    // Redis servers
+	variant       string // empty for the default options
 }
 
 var compared = []scheduler{
-	{"quorumlock, five nodes", quorumlock, 5}, {"quorumlock, one node", quorumlock, 1},
-	{"quorumlock, exactly once", once, 1}, {"gocron-redis-lock", gocron, 1}, {"River", river, 0},
-	{"DBOS", dbos, 0},
+	{name: "quorumlock, five nodes", library: quorumlock, nodes: 5},
+	{name: "quorumlock, one node", library: quorumlock, nodes: 1},
+	{name: "quorumlock, TTL 2 s", library: quorumlock, nodes: 1, variant: shortTTL},
+	{name: "quorumlock, overlap and catch-up", library: quorumlock, nodes: 1, variant: overlap},
+	{name: "quorumlock, exactly once", library: once, nodes: 1},
+	{name: "gocron-redis-lock", library: gocron, nodes: 1},
+	{name: "River", library: river},
+	{name: "DBOS", library: dbos},
 }
 
 type fault string
@@ -74,6 +86,9 @@ const (
 
 // measures reports whether the table has a row for a fault of this scheduler.
 func (s scheduler) measures(f fault) bool {
+	if s.variant != "" {
+		return f == runnerKilled || f == serverRestart
+	}
 	switch f {
 	case leaderKilled:
 		return s.library == river
@@ -103,9 +118,10 @@ func newServices(program string, now time.Time) (all []*service) {
 		}
 	}
 	timed := slices.DeleteFunc(slices.Clone(all), (*service).isDBOS)
-	slot := (time.Second / time.Duration(len(timed))).Truncate(time.Millisecond)
+	slot := time.Second / time.Duration(len(timed))
 	for i, s := range timed {
-		s.first = now.Truncate(time.Second).Add(time.Duration(i)*slot - time.Second)
+		offset := (time.Duration(i) * slot).Truncate(time.Millisecond)
+		s.first = now.Truncate(time.Second).Add(offset - time.Second)
 	}
 	return all
 }

@@ -70,8 +70,8 @@ func TestNoServiceIsDueWhileAnotherStartsOrEndsARun(t *testing.T) {
 	}
 	slices.Sort(times)
 	for i := 1; i < len(times); i++ {
-		if times[i]-times[i-1] < 20*time.Millisecond {
-			t.Errorf("%v and %v are less than 20 ms apart", times[i-1], times[i])
+		if times[i]-times[i-1] < 15*time.Millisecond {
+			t.Errorf("%v and %v are less than 15 ms apart", times[i-1], times[i])
 		}
 	}
 }

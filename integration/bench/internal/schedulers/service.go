@@ -49,7 +49,8 @@ func (s *service) startServers(ctx context.Context) (err error) {
 		s.nodes, err = redisproc.Start(ctx, s.scheduler.nodes,
 			redisproc.WithConfig("appendonly yes"))
 	}
-	if err == nil && (library == quorumlock || library == once) {
+	// Admit would record the default MaxTTL on the node. A short quarantine ends during the warm-up.
+	if err == nil && (library == quorumlock || library == once) && s.scheduler.variant != shortTTL {
 		err = peers.Admit(ctx, s.nodes.Addrs())
 	}
 	return err
@@ -65,7 +66,8 @@ func (s *service) addReplicas(ctx context.Context) (err error) {
 
 // addReplica starts a replica, and waits until its scheduler runs.
 func (s *service) addReplica(ctx context.Context) (err error) {
-	env := []string{"QUORUMLOCK_BENCH_REDIS=" + strings.Join(s.nodes.Addrs(), ",")}
+	env := []string{"QUORUMLOCK_BENCH_REDIS=" + strings.Join(s.nodes.Addrs(), ","),
+		"QUORUMLOCK_BENCH_VARIANT=" + s.scheduler.variant}
 	if s.database != nil {
 		env = append(env, "QUORUMLOCK_BENCH_POSTGRES="+s.database.URL())
 	}

@@ -74,6 +74,8 @@ func columns() []report.Column {
 			" expired. Its schedule is a list of times, because an interval of 1 s is due at" +
 			" whole seconds only. \"exactly once\" has `WithExactlyOnce`, one node and PostgreSQL," +
 			" and each run inserts a row into a table without a unique key." +
+			" \"TTL 2 s\" has that `Config.TTL`, and \"overlap and catch-up\" has `OverlapAllow`" +
+			" and `WithCatchUp(100, time.Hour)`; both have one node." +
 			" gocron-redis-lock has `WithTries(1)` as in its README." +
 			" River is the open-source library with its default timings." +
 			" It has `RunOnStart`, which its documentation advises for changes of the leader, and" +
