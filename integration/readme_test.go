@@ -15,7 +15,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// readmePeriod is how often the job of the README's first program is due.
+// readmePeriod is how often the job of the README's program with an Elector is due.
 const readmePeriod = 20 * time.Second
 
 var readmeRun = regexp.MustCompile(`(?m)^(.*) sending the newsletter$`)

@@ -17,34 +17,29 @@ import (
 )
 
 func main() {
-	client, err := redlock.New(redlock.Config{
-		Addrs: []string{"127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"},
-	})
-	if err != nil {
-		log.Fatal(err)
-	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+
+	addrs := []string{"127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"}
+	client := must(redlock.New(redlock.Config{Addrs: addrs, Prefix: "shop:"}))
 	defer client.Close()
-	elector, err := schedule.NewElector(client, "cron", schedule.WithTakeover(30*time.Second))
-	if err != nil {
-		log.Fatal(err)
-	}
-	scheduler, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
-	if err != nil {
-		log.Fatal(err)
-	}
-	_, err = scheduler.NewJob(gocron.CronJob("*/20 * * * * *", true),
-		gocron.NewTask(func() { log.Print("sending the newsletter") }))
-	if err != nil {
-		log.Fatal(err)
-	}
+	elector := must(schedule.NewElector(client, "cron", schedule.WithTakeover(30*time.Second)))
+	scheduler := must(gocron.NewScheduler(gocron.WithDistributedElector(elector)))
+	must(scheduler.NewJob(gocron.CronJob("*/20 * * * * *", true), // true: with a field for seconds
+		gocron.NewTask(func() { log.Print("sending the newsletter") })))
 	scheduler.Start()
 	log.Print("started")
 
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
 	<-ctx.Done()
 	_ = elector.Close() // first, so that another replica leads while the last runs finish
 	if err := scheduler.Shutdown(); err != nil {
 		log.Print(err)
 	}
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return v
 }

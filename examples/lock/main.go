@@ -14,16 +14,11 @@ import (
 )
 
 func main() {
-	client, err := redlock.New(redlock.Config{ // one client per process
-		Addrs: []string{"127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"},
-	})
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer client.Close()
-
 	ctx := context.Background()
-	err = client.Do(ctx, "report", func(ctx context.Context, lock *redlock.Lock) error {
+	addrs := []string{"127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"}
+	client := must(redlock.New(redlock.Config{Addrs: addrs, Prefix: "shop:"}))
+	defer client.Close()
+	err := client.Do(ctx, "report", func(ctx context.Context, lock *redlock.Lock) error {
 		log.Print("got the lock with token ", lock.Token())
 		return buildReport(ctx) // ctx is canceled if the lock is lost
 	})
@@ -39,4 +34,11 @@ func buildReport(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return v
 }

@@ -1,3 +1,8 @@
+// Command quickstart runs each tick of a job on one of several replicas. Start three nodes, and two
+// replicas:
+//
+//	for port in 7001 7002 7003; do redis-server --bind 127.0.0.1 --port $port --save "" & done
+//	go run . & go run .
 package main
 
 import (
@@ -9,28 +14,21 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
-	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
 func main() {
-	rdb := redis.NewClient(&redis.Options{Addr: "127.0.0.1:6379"})
-	defer rdb.Close()
-	client, err := redlock.New(redlock.Config{Redis: []redis.UniversalClient{rdb}})
-	if err != nil {
-		log.Fatal(err)
-	}
+	addrs := []string{"127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"}
+	client := must(redlock.New(redlock.Config{Addrs: addrs, Prefix: "shop:"}))
 	defer client.Close()
-	scheduler, err := schedule.New(client)
-	if err != nil {
-		log.Fatal(err)
-	}
-	_, err = scheduler.Add("newsletter", gocron.DurationJob(10*time.Second), sendNewsletter)
-	if err != nil {
-		log.Fatal(err)
-	}
+	scheduler := must(schedule.New(client))
+	must(scheduler.Add("newsletter", gocron.CronJob("*/10 * * * * *", true),
+		func(ctx context.Context, tick schedule.Tick) error {
+			log.Print("sending the newsletter of ", tick.At)
+			return ctx.Err() // ctx is canceled if the job loses its lock
+		}))
 	scheduler.Start()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -43,8 +41,9 @@ func main() {
 	}
 }
 
-// sendNewsletter is the job. ctx is canceled if the job loses its lock or Shutdown times out.
-func sendNewsletter(ctx context.Context, tick schedule.Tick) error {
-	log.Printf("sending the newsletter of %s, token %d", tick.At.Format(time.TimeOnly), tick.Token)
-	return ctx.Err()
+func must[T any](v T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return v
 }

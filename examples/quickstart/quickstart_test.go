@@ -30,10 +30,11 @@ const (
 func TestTheReadmeWorksAsTyped(t *testing.T) {
 	t.Parallel()
 	nodes := redisproc.ForTest(t, 4)
-	before, after, program := readReadme(t)
+	before, after := readmeCommands(t)
+	program := read(t, "main.go")
 	dir, env := t.TempDir(), newUserEnv(t)
 	sh(t, dir, env, before)
-	folder := filepath.Join(dir, "newsletter")
+	folder := filepath.Join(dir, "shop")
 	save(t, folder, program)
 	sh(t, folder, env, after)
 	sh(t, folder, env, "go list -export .") // fills the build cache for the parallel subtests
@@ -82,15 +83,11 @@ func TestTheReadmeWorksAsTyped(t *testing.T) {
 	})
 }
 
-// runElectors runs two replicas of the program from which the README takes its first block.
+// runElectors runs two replicas of the README's program with an Elector.
 func runElectors(t *testing.T, folder string, env []string) {
-	source, err := os.ReadFile("../elector/main.go")
-	if err != nil {
-		t.Fatal(err)
-	}
 	nodes := redisproc.ForTest(t, 3)
 	program := strings.NewReplacer("127.0.0.1:7001", nodes[0].Addr(), "127.0.0.1:7002",
-		nodes[1].Addr(), "127.0.0.1:7003", nodes[2].Addr()).Replace(string(source))
+		nodes[1].Addr(), "127.0.0.1:7003", nodes[2].Addr()).Replace(read(t, "../elector/main.go"))
 	leader := start(t, folder, env, program)
 	leader.waitForLine(t, firstRunTimeout, "sending the newsletter")
 	standby := start(t, folder, env, program)
@@ -109,20 +106,15 @@ func runElectors(t *testing.T, folder string, env []string) {
 	standby.waitForExit(t, exitTimeout)
 }
 
-// readReadme returns the commands before and after the program is saved, and the program.
-func readReadme(t *testing.T) (before, after, program string) {
+// readmeCommands returns the commands before and after the program is saved.
+func readmeCommands(t *testing.T) (before, after string) {
 	t.Helper()
-	readme, err := os.ReadFile("../../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	quickStart := regexp.MustCompile("(?s)\n(    mkdir .*?)    # save .*? as main.go\n" +
-		"(.*?)    go run .\n.*?```go\n(package main.*?)```\n")
-	found := quickStart.FindStringSubmatch(string(readme))
+	commands := regexp.MustCompile(`(?s)\n( +mkdir .*?)# save .*? as main.go\n(.*?)go run `)
+	found := commands.FindStringSubmatch(read(t, "../../README.md"))
 	if found == nil {
-		t.Fatal("README.md does not have the commands and the program")
+		t.Fatal("README.md does not have the commands")
 	}
-	return found[1], found[2], found[3]
+	return found[1], found[2]
 }
 
 // newUserEnv returns the environment of a new user, with an empty module cache. git redirects the
@@ -190,13 +182,14 @@ func save(t *testing.T, dir, program string) {
 	}
 }
 
-// withNode returns the program with its Redis address replaced by the node's address.
+// withNode returns the program with the node as its only Redis.
 func withNode(t *testing.T, program string, node *redisproc.Node) string {
 	t.Helper()
-	if strings.Count(program, "127.0.0.1:6379") != 1 {
-		t.Fatal("the program must contain the address 127.0.0.1:6379 exactly once")
+	const addrs = `127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003`
+	if strings.Count(program, addrs) != 1 {
+		t.Fatal("the program must contain the README's addresses exactly once")
 	}
-	return strings.Replace(program, "127.0.0.1:6379", node.Addr(), 1)
+	return strings.Replace(program, addrs, node.Addr(), 1)
 }
 
 // A process is a program that "go run" started, together with its output.

@@ -2,22 +2,62 @@ package main
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 )
 
-// The README must show the whole program, including its comments.
-func TestTheReadmeShowsThisProgram(t *testing.T) {
+var (
+	goBlock     = regexp.MustCompile("(?s)```go\n(.*?)```")
+	programLink = regexp.MustCompile(`\]\(([\w/]+/main\.go)\)`)
+	// moduleImport matches the import of a package outside the standard library.
+	moduleImport = regexp.MustCompile(`(?m)^\t(?:_ )?"(\w+\.\w+/.*)"$`)
+)
+
+// A reader must be able to write each program from the README alone.
+func TestEachUseInTheReadmeQuotesTheProgramThatItLinksTo(t *testing.T) {
 	t.Parallel()
-	readme, err := os.ReadFile("../../README.md")
+	readme, uses := read(t, "../../README.md"), 0
+	for section := range strings.SplitSeq(readme, "\n## ") {
+		title, _, _ := strings.Cut(section, "\n")
+		blocks := goBlock.FindAllStringSubmatch(section, -1)
+		if blocks == nil {
+			continue
+		}
+		uses++
+		link := programLink.FindStringSubmatch(section)
+		if link == nil {
+			t.Errorf("%s: no link to a program", title)
+			continue
+		}
+		if !strings.Contains(blocks[0][1], "Prefix:") {
+			t.Errorf("%s: the code sets no Prefix", title)
+		}
+		program := read(t, "../../"+link[1])
+		for _, block := range blocks {
+			if !strings.Contains(words(program), words(block[1])) {
+				t.Errorf("%s: %s lacks this block:\n%s", title, link[1], block[1])
+			}
+		}
+		for _, path := range moduleImport.FindAllStringSubmatch(program, -1) {
+			if !strings.Contains(readme, path[1]) {
+				t.Errorf("%s: the README does not name the import %s", title, path[1])
+			}
+		}
+	}
+	if uses == 0 {
+		t.Error("README.md has no Go code")
+	}
+}
+
+// words returns the text without its indentation and line breaks.
+func words(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+func read(t *testing.T, name string) string {
+	t.Helper()
+	data, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	program, err := os.ReadFile("main.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !strings.Contains(string(readme), "```go\n"+string(program)+"```\n") {
-		t.Error("README.md differs from examples/quickstart/main.go")
-	}
+	return string(data)
 }

@@ -1,5 +1,5 @@
-// Package move holds the code of docs/migrating.md and tests it against that
-// library. It is in this module so that quorumlock itself does not depend on gocron-redis-lock.
+// Package move holds the code with which docs/migrating.md leaves gocron-redis-lock, and tests it
+// against that library. It is in this module so that quorumlock itself does not depend on it.
 package move
 
 import (

@@ -1,4 +1,4 @@
-// Command locker is the program with a bound Locker in docs/scheduling.md.
+// Command locker is the program with a bound Locker in docs/gocron.md.
 package main
 
 import (
@@ -16,28 +16,16 @@ import (
 )
 
 func main() {
-	client, err := redlock.New(redlock.Config{Addrs: []string{"127.0.0.1:6379"}})
-	if err != nil {
-		log.Fatal(err)
-	}
+	client := must(redlock.New(redlock.Config{Addrs: []string{"127.0.0.1:6379"}, Prefix: "shop:"}))
 	defer client.Close()
-	locker, err := schedule.NewLocker(client, schedule.WithMissed(func(e schedule.TickEvent) {
+	locker := must(schedule.NewLocker(client, schedule.WithMissed(func(e schedule.TickEvent) {
 		log.Printf("%s at %s: %v", e.Tick.Job, e.Tick.At, e.Err) // raise your alert here
-	}))
-	if err != nil {
-		log.Fatal(err)
-	}
-	scheduler, err := gocron.NewScheduler(gocron.WithDistributedLocker(locker),
-		gocron.WithLocation(time.UTC)) // the same on all replicas
-	if err != nil {
-		log.Fatal(err)
-	}
-	_, err = scheduler.NewJob(gocron.CronJob("* * * * *", false),
+	})))
+	scheduler := must(gocron.NewScheduler(gocron.WithDistributedLocker(locker),
+		gocron.WithLocation(time.UTC))) // the same on all replicas
+	must(scheduler.NewJob(gocron.CronJob("* * * * *", false),
 		gocron.NewTask(func() { log.Print("building the report") }),
-		gocron.WithName("report")) // each job needs a unique name
-	if err != nil {
-		log.Fatal(err)
-	}
+		gocron.WithName("report"))) // each job needs a unique name
 	if err := locker.Bind(scheduler); err != nil {
 		log.Fatal(err)
 	}
@@ -49,4 +37,11 @@ func main() {
 	if err := scheduler.Shutdown(); err != nil {
 		log.Print(err)
 	}
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return v
 }

@@ -1,7 +1,8 @@
-// Command invoices is the program of docs/exactly-once.md. It needs DATABASE_URL, REDIS_ADDR and
-// this table:
+// Command invoices commits each tick exactly once; see docs/exactly-once.md. Start three nodes, and
+// any number of replicas on one PostgreSQL database:
 //
-//	CREATE TABLE invoices (since timestamptz, until timestamptz)
+//	for port in 7001 7002 7003; do redis-server --bind 127.0.0.1 --port $port --save "" & done
+//	DATABASE_URL=postgres://user:password@127.0.0.1/shop go run .
 package main
 
 import (
@@ -25,15 +26,16 @@ func main() {
 	db := must(sql.Open("pgx", os.Getenv("DATABASE_URL")))
 	db.SetMaxIdleConns(10)                  // the default of 2 makes bursts of ticks reconnect
 	db.SetConnMaxLifetime(30 * time.Second) // leave a read-only server after a failover
-	client := must(redlock.New(redlock.Config{Addrs: []string{os.Getenv("REDIS_ADDR")}}))
-	defer client.Close()
+	must(db.Exec(`SELECT pg_advisory_xact_lock(1); -- replicas may start at the same time
+		CREATE TABLE IF NOT EXISTS invoices (since timestamptz, until timestamptz)`))
 
-	// 1. Create the store, and its table. For a migration, copy store.Schema() instead.
+	addrs := []string{"127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"}
+	client := must(redlock.New(redlock.Config{Addrs: addrs, Prefix: "shop:"}))
+	defer client.Close()
 	store := must(sqlcheckpoint.New(db, sqlcheckpoint.Config{Dialect: sqlcheckpoint.PostgreSQL}))
 	if err := store.CreateTable(context.Background()); err != nil {
 		log.Fatal(err)
 	}
-	// 2. Give the scheduler the store, and the job its option.
 	scheduler := must(schedule.New(client, schedule.WithCheckpoints(store)))
 	must(scheduler.Add("bill", gocron.DurationJob(10*time.Second), bill, schedule.WithExactlyOnce()))
 	scheduler.Start()
@@ -46,9 +48,9 @@ func main() {
 	}
 }
 
+// bill writes through the tick's transaction. It returns nil to commit, or an error to roll back.
 func bill(ctx context.Context, tick schedule.Tick) error {
 	log.Print("billing until ", tick.At)
-	// 3. Write through the tick's transaction. Return nil to commit, or an error to roll back.
 	_, err := sqlcheckpoint.Tx(ctx).ExecContext(ctx,
 		`INSERT INTO invoices VALUES ($1, $2)`, tick.Previous, tick.At)
 	return err

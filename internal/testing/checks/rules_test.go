@@ -139,8 +139,6 @@ func redisFaults(p pkg, library bool) []string {
 		return nil
 	case p.path == "internal/testing/quiet": // only the demo and tests depend on it
 		return nil
-	case p.path == "examples/quickstart": // a user's program
-		return nil
 	case p.path == "redlock/redsyncpool": // wraps go-redis clients for redsync
 		return nil
 	case redisFiles[p.path] == nil && slices.ContainsFunc(p.imports, isGoRedis):

@@ -15,6 +15,38 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
+func termTask(elector *schedule.Elector, buildReport func(context.Context) error) gocron.Task {
+	task := gocron.NewTask(func(ctx context.Context) error {
+		ctx, cancel := elector.Term(ctx) // ends when this replica stops being the leader
+		defer cancel()
+		return buildReport(ctx)
+	})
+	return task
+}
+
+func TestClosingTheElectorStopsALongRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, elector, err := withElector(newClient(t, redlocktest.Start(t, 1)))
+		check(t, err)
+		started, cause := make(chan struct{}), make(chan error)
+		_, err = s.NewJob(gocron.CronJob("0 * * * *", false),
+			termTask(elector, func(ctx context.Context) error {
+				close(started)
+				<-ctx.Done()
+				cause <- context.Cause(ctx)
+				return ctx.Err()
+			}))
+		check(t, err)
+		s.Start()
+		<-started
+		check(t, elector.Close())
+		if err := <-cause; !errors.Is(err, redlock.ErrNotHeld) {
+			t.Errorf("the run ended with %v, want ErrNotHeld", err)
+		}
+		check(t, s.Shutdown())
+	})
+}
+
 func splitAt(cutover time.Time, task func()) (oldTask, newTask func()) {
 	only := func(before bool) func() {
 		return func() {
