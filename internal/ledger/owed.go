@@ -120,6 +120,16 @@ func newAccount(jobs []*script.Job, now int64) (a account) {
 	return a
 }
 
+// LastReport returns the oldest tick of the newest report of owed ticks, and when a replica wrote
+// that report. Both are zero if it has no tick.
+func (r Snapshot) LastReport() (oldest, written time.Time) {
+	report := newAccount(r.nodes, 0).report
+	if report.Count == 0 {
+		return oldest, written
+	}
+	return timeOf(report.First()), timeOf(report.Written)
+}
+
 // addTo adds the ticks that are owed or were given up to a history. Without a majority it adds only
 // the latter, because the silent nodes may have later commits.
 func (a account) addTo(h *JobHistory, majority bool) {

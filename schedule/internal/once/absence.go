@@ -13,12 +13,15 @@ import (
 // A row gets a new Since when it is edited, and when it is enabled again. Only the latter leaves a
 // gap, and only on this evidence:
 //
-//   - The replica has seen the row absent, or past its WithStopAt (Origin).
+//   - The replica has seen the row absent after its checkpoint, or past its WithStopAt (Origin).
 //   - The checkpoint has no tick left, and scheduled times have passed since (plan.firstLapsed).
 //   - The replica has just started, and the nodes show the absence (plan.wasAbsent).
 //
 // Otherwise the next period starts where the last one ended. The replica stores either result in
 // the checkpoint, so that later replicas need no evidence.
+
+// maxSinceLag is how long after its Since a new row may become visible, as its transaction commits.
+const maxSinceLag = 5 * time.Second
 
 // enabledAt returns the Since with which the row has returned, if its next period starts there.
 // Otherwise it returns zero.
@@ -51,20 +54,29 @@ func (p plan) firstLapsed(c Checkpoint) time.Time {
 // unbounded returns a plan without Since and WithStartAt.
 func (p plan) unbounded() plan { return plan{spec: p.spec.WithoutStart()} }
 
-// wasAbsent reports whether the nodes show that a row was absent between its checkpoint and its
-// Since. They do if a replica saw it deleted before it got other times. They also do if it has kept
-// its times, so that the Since belongs to no edit, unless replicas were still trying its ticks.
-func (p plan) wasAbsent(c Checkpoint, read ledger.Snapshot, description string) bool {
-	if replaced, stopped := read.ScheduleReplaced(description, c.Done); replaced {
-		return stopped
+// wasAbsent reports whether a row was absent between its checkpoint and its Since. seen means that
+// this replica has seen it absent after the checkpoint.
+func (p plan) wasAbsent(c Checkpoint, read ledger.Snapshot, description string, seen bool) bool {
+	oldest, reported := read.LastReport()
+	if !oldest.Before(p.earliest()) {
+		reported = time.Time{}
 	}
+	switch replaced, stopped := read.ScheduleReplaced(description, c.Done); {
+	case reported.After(p.since):
+		return false // the row has owed earlier ticks since then, so any absence came later
+	case seen:
+		return true
+	case replaced:
+		return stopped // a replica saw it deleted before it got other times
+	}
+	// The row has kept its times, so its Since belongs to no edit. Replicas must have left it alone.
 	kept := read.DataSince() // if the job's records have expired, the time of its last claim
 	isComplete := !kept.IsZero() && kept.Before(p.due(c.Done).Add(maxPoll))
 	// The nodes forget a job's schedule after a week, so the checkpoint must fit the times too.
 	fits := p.unbounded().after(c.Done).Sub(c.Next).Abs() <= ms
 	return isComplete && fits && !read.Pause().Pause().InForce() &&
+		p.since.Sub(reported) > 2*ledger.ReportInterval &&
 		!slices.ContainsFunc(read.Runs().All, func(r ledger.Run) bool {
-			retried := r.Began.Add(r.Took + ledger.Backoff(r.Attempt) + maxPoll)
-			return r.At.After(c.Done) && (r.Status != ledger.StatusFailed || retried.After(p.since))
+			return r.At.After(c.Done) && r.Status != ledger.StatusFailed
 		})
 }

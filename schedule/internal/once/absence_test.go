@@ -65,6 +65,91 @@ func TestOnlyAnAbsenceGivesUpOwedPeriods(t *testing.T) {
 	}
 }
 
+// The row is done through minute 10. At minute 45 it gets a new Since, as from updated_at.
+func TestNewSinceKeepsThePeriodsThatReplicasReport(t *testing.T) {
+	for name, hold := range map[string]func(*service) (release func()){
+		"while the database is down": func(s *service) func() {
+			s.store.Load().Fail(errBroken)
+			return func() { s.store.Load().Fail(nil) }
+		},
+		"during a pause": func(s *service) func() {
+			s.must(schedule.Pause(s.Context(), s.operator, "bill", ""))
+			return func() { s.must(schedule.Resume(s.Context(), s.operator, "bill")) }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(s *service) {
+				until(1)
+				s.putRow(every(10))
+				s.start(1)
+				until(15)
+				release := hold(s)
+				until(45)
+				s.putRow(every(10))
+				until(46)
+				s.stop()
+				release()
+				s.start(1)
+				until(51)
+				s.wantPeriods("bill", "1-10 10-50")
+			})
+		})
+	}
+}
+
+// restoreRow stores the row "bill" with a Since in the past.
+func (s *service) restoreRow(when gocron.JobDefinition, since float64) {
+	s.define(s.rows, "bill", when, nil)
+	s.editRow(func(row *schedule.Job) { row.Since = minute(since) })
+	s.must(schedule.Refresh(s.Context(), s.operator))
+}
+
+func TestRowThatWasSeenAbsentStartsAtAnEarlierSince(t *testing.T) {
+	inBubble(t, func(s *service) {
+		until(1)
+		s.putRow(every(10))
+		s.start(1)
+		until(15)
+		s.wipe()
+		until(16)
+		s.putRow(nil)
+		until(75) // a load at minute 60 or later lacks the row
+		s.restoreRow(every(10), 55)
+		until(76)
+		s.wantPeriods("bill", "1-10 55-60 60-70")
+	})
+}
+
+func TestAbsenceAfterAnEditLeavesNoGap(t *testing.T) {
+	inBubble(t, func(s *service) {
+		until(1)
+		s.define(s.rows, "bill", every(10), failsAt(20))
+		s.start(1)
+		until(45)
+		s.define(s.rows, "bill", every(20), failsAt(20))
+		s.must(schedule.Refresh(s.Context(), s.operator))
+		until(47)
+		s.putRow(nil)
+		until(49)
+		s.restoreRow(every(20), 45)
+		until(61)
+		s.wantPeriods("bill", "1-10 10-60")
+	})
+}
+
+func TestAbsenceBeforeTheLastTickLeavesNoGap(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.start(1) // it sees the row only after the edit
+		until(1)
+		s.define(s.rows, "bill", every(10), nil)
+		s.start(1)
+		until(15)
+		s.putRow(every(20))
+		until(21)
+		s.wantPeriods("bill", "1-10 10-20")
+	})
+}
+
 func TestRowThatTheNodesHaveForgottenStartsAtItsSince(t *testing.T) {
 	for name, c := range map[string]struct {
 		every time.Duration

@@ -44,9 +44,9 @@ type JobConfig struct {
 // An Origin is what a replica has seen of a row before its Since. It is zero for other jobs, and if
 // the replica has seen nothing that explains the Since.
 type Origin struct {
-	Edited  *Job // the row's job before an edit, which gives up no period
-	Invalid bool // the row was present, but invalid
-	Enabled bool // the row was absent
+	Edited  *Job      // the row's job before an edit, which gives up no period
+	Invalid bool      // the row was present, but invalid
+	Absent  time.Time // when the last load without the row ended
 }
 
 // A Job has a replica's copy of one checkpoint, and moves the stored one. Its methods may be called
@@ -61,7 +61,8 @@ type Job struct {
 
 	former  *plan                     // see plan
 	enabled atomic.Pointer[time.Time] // see plan; nil once the checkpoint has reached it
-	unseen  bool                      // the Origin is zero
+	absent  time.Time                 // see Origin
+	present bool                      // the row was present before its Since
 
 	surprises   surprises
 	unexplained atomic.Pointer[time.Time] // a commit that a load has found; see loop.explainMove
@@ -83,10 +84,10 @@ type Job struct {
 // NewJob returns a Job whose loop has not started.
 func (d *Driver) NewJob(config JobConfig, origin Origin) *Job {
 	j := &Job{driver: d, config: config, name: config.Claimer.Job, group: d.idle.join(),
-		unseen: origin == Origin{}}
+		absent: origin.Absent, present: origin.Edited != nil || origin.Invalid}
 	switch {
 	case config.Since.IsZero():
-	case origin.Enabled:
+	case !j.absent.IsZero() && j.absent.Sub(config.Since) < maxSinceLag:
 		j.setEnabled(config.Since)
 	case origin.Edited != nil:
 		j.inherit(origin.Edited)

@@ -93,14 +93,18 @@ func (j *Job) update(known, c Checkpoint) {
 // checkAbsence asks the nodes about a row whose Since leaves out an owed tick, unless this replica
 // has seen the reason.
 func (j *Job) checkAbsence(ctx context.Context, p plan, c Checkpoint) error {
-	if !j.unseen || !c.owesBefore(p.earliest()) || p.isBackfilling(c) {
+	seen := j.absent.After(c.Done)
+	if !seen && !j.absent.IsZero() {
+		j.enabled.Store(nil) // other replicas have had the row since then
+	}
+	if j.present || j.enabled.Load() != nil || !c.owesBefore(p.earliest()) || p.isBackfilling(c) {
 		return nil
 	}
 	read, err := j.readHistory(ctx)
 	if err != nil || !read.Answered() {
 		return cmp.Or(err, errNoQuorum)
 	}
-	if p.wasAbsent(c, read, j.config.Ticks.Recorder.Description()) {
+	if p.wasAbsent(c, read, j.config.Ticks.Recorder.Description(), seen) {
 		j.setEnabled(p.since)
 	}
 	return nil
@@ -134,7 +138,7 @@ func (j *Job) firstCheckpoint(ctx context.Context, p plan) (Checkpoint, error) {
 	}
 	// The job gains the option. The ticks before its last one were run, or left out.
 	if had := p.unbounded().through(last); had.owesBefore(p.earliest()) &&
-		p.wasAbsent(had, read, j.config.Ticks.Recorder.Description()) {
+		p.wasAbsent(had, read, j.config.Ticks.Recorder.Description(), j.absent.After(last)) {
 		return c, nil
 	}
 	return Checkpoint{p.past(last).Done, later(c.Next, p.after(last))}, nil
