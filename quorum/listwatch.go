@@ -29,7 +29,8 @@ const (
 
 // A ListWatch records a client's list of nodes on those nodes, and compares it with the lists of
 // other clients. It only reports: no vote depends on it, and its failures open no circuit breaker.
-// Its methods may be called concurrently.
+// If it refused an unsafe list, one stray client could stop all jobs. Its methods may be called
+// concurrently.
 //
 // A check normally sends each node one call, which writes the list that the previous check found
 // and reads the nodes' names again. The list therefore has the date of the previous check.

@@ -40,6 +40,9 @@ const Anybody = "*"
 // client, or the nearest one would win every race. That only refuses votes, so safety does not
 // depend on it. The order does not hold while failing nodes split the votes.
 //
+// A node keeps the lock for a client however briefly it has waited, or a fast loop would take most
+// turns. It also does so after a key has expired, or WithMinHold would bypass the queue.
+//
 // If the first and the last client are both dead, the others notice by their own timers: within the
 // holder's TTL or 15 s, whichever is shorter.
 type Subscription struct {

@@ -8,7 +8,8 @@ import "time"
 // After d the context of the call ends, with the cause ErrRunTimeout. If the function then returns
 // an error, the run's error also matches ErrRunTimeout; nil still means that the work is done. A
 // timeout is a failure: [WithRetry] retries it, and [WithAttempts] does not. A function that
-// ignores its context continues and keeps its run lock.
+// ignores its context continues and keeps its run lock. Under OverlapAllow, its tick is reported as
+// lost, although it may still succeed.
 func WithTimeout(d time.Duration) JobOption {
 	return jobOption(func(o *jobOptions) {
 		o.retry.timeout = d

@@ -61,30 +61,20 @@
 //   - In replicas, no server starts to follow a primary that was replaced, and no replica is
 //     promoted before it knows about the other replicas.
 //
-// # Differences from the protocol review
-//
-// The outcomes agree with the review. In vote the state counts agree too, and in guard they agree
-// for the rows without failovers. The other models have fewer states, because they normalize states
-// further. They differ from the review, or go beyond it, as follows:
+// # Findings
 //
 //   - tick: an acquire may still be granted while its claim is being committed ("late grants"). A
 //     replica with a majority of commits must then check that its claim is still valid before it
 //     runs the tick. Otherwise two replicas can run the same tick with no fault other than slow
-//     messages. The review considered the check unnecessary, but in its model late acquires never
-//     arrive.
-//   - tick: nodes keep a record for each tick. A node whose dataset is newer than the tick grants
-//     the claim but does not count as read. Refusing the claim is also safe, and has its own row.
+//     messages.
+//   - tick: a node whose dataset is newer than the tick grants the claim but does not count as
+//     read. Refusing the claim is also safe, and has its own row.
 //   - tick: voting only after the scheduled time (T4) is needed for safety, not only for progress.
 //     A node can lose the record of an early run and restart before the scheduled time, so that its
 //     dataset appears complete.
 //   - guard: the clock must run until 11 to show that a quarantine of MaxTTL plus the lag is safe
-//     for a pair of servers. Within the review's bound of 9, client B cannot get a grant.
-//   - vote: the rows with dead nodes enable all rules and therefore have a few more states. With
-//     three contenders and new attempts, the review treated a refusal that names B's second attempt
-//     as a timeout. This model has 23,549 states where the review had 23,539, and 353,193 states
-//     with three dead ends where the review had 351,035 with two.
-//   - fencing: the model follows the final protocol. A raise uses the largest reply. The token is a
-//     number that a majority returned or was raised to. A repair is an acquire that proposes the
-//     token. The floor is exactly MaxTTL after the start of a dataset.
-//   - The review only argued P4, T3, T5 and G4d. Here a model finds each of them.
+//     for a pair of servers. Within a bound of 9, client B cannot get a grant.
+//   - fencing: a raise uses the largest reply. The token is a number that a majority returned or
+//     was raised to. A repair is an acquire that proposes the token. The floor is exactly MaxTTL
+//     after the start of a dataset.
 package model

@@ -4,7 +4,7 @@ import "sync"
 
 // A movingListener is a subscription that follows a slot from one primary to the next. It must be
 // at the member that has the keys: PUBLISH counts only the subscribers of that member, and a
-// release drops the waiters that it does not count.
+// release drops the waiters that it does not count. Sharded Pub/Sub would need Redis 7.
 type movingListener struct {
 	onEvent func(Event)
 	onClose func()

@@ -2,7 +2,8 @@
 -- prepended to claim.lua, commit.lua and ticks.lua, whose key 3 is ql:node.
 --
 -- Each commit leaves a mark in ql:node: the time of the job's newest committed tick or request.
--- ql:node has no TTL, so the volatile policies keep it. If it is evicted, the dataset is new.
+-- ql:node has no TTL, so the volatile policies keep it. If it is evicted, the dataset is new,
+-- and the node forgets its number of Redis replicas.
 --
 -- Each commit also writes the field gone to the hash: the time up to which its records are gone. If
 -- a hash lacks that field, its records are gone up to the mark, whichever script created it again.

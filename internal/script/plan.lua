@@ -10,6 +10,10 @@
 -- schedule. The field zones holds the time in plan, followed by the zones. Earlier versions replace
 -- plan alone, and the different times then show that the zones are stale. For the format of the
 -- zones, see Spec.Zones in schedule/internal/spec, and exactlyOncePrefix in owed.go.
+--
+-- The zones are not in the description, because that of an interval names none, and its wording
+-- must never change. The number of ticks to keep is stored here, so that the commits of many jobs
+-- can share a call. The list is sorted by time, so that finding stale jobs takes one lookup.
 local call = redis.call
 local clock
 

@@ -2,7 +2,8 @@
 //
 // If thousands of requests are sent at once, they delay each other until all time out. All are then
 // retried, with the same result. A Window prevents this collapse in the same way as the TCP
-// congestion window (RFC 5681).
+// congestion window (RFC 5681). A fixed limit would have to suit the slowest nodes, and longer
+// timeouts would make dead nodes cost more.
 //
 // Of this module, the package may import only clock.
 package window
@@ -24,7 +25,8 @@ import (
 //   - A timeout halves the window. From then on it grows by only one slot per round trip.
 //   - A success that took much longer than the fastest one adds no slot: it was queued at the
 //     nodes.
-//   - A collision with a request from another process removes one slot.
+//   - A collision with a request from another process removes only one slot, because among
+//     thousands of claims a few always collide.
 //   - When no request is in flight or waiting, the window resets to its initial size.
 //
 // A Window is safe for concurrent use.

@@ -13,6 +13,9 @@ import (
 
 // lockWait is how long Advance tries a checkpoint that another transaction has locked. That is
 // enough for a commit or rollback in progress. A stalled replica can take hours.
+//
+// Each try gives up at once on MySQL, and after 10 ms on PostgreSQL, because a statement that
+// waited for the lock would hold a connection.
 const lockWait = time.Second
 
 var (

@@ -8,6 +8,9 @@ import "time"
 //
 // Every token of an expired counter is below the floor. The token was ahead of its node's clock by
 // at most MaxTTL plus the lag of Redis replicas, and the nodes' clocks agree within MaxTTL/2.
+//
+// Counters that lasted a week would fill a node that gets many new names. Deleting idle ones sooner
+// could let tokens fall after a clock step, and released clients cannot be protected from that.
 
 // counterLifetime returns the minimum time that a fencing counter is kept after its last use.
 // largest is the largest MaxTTL of all clients.

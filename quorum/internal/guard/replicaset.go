@@ -129,7 +129,8 @@ func (g *Guard) startMembersCheck() bool {
 }
 
 // readMembers sends CLUSTER NODES and INFO, and finds out whether the missing servers have left the
-// shard. A cluster keeps listing a replica that is only down or cut off.
+// shard. A cluster keeps listing a replica that is only down or cut off. The number of servers
+// must be able to fall, because removing a shard first turns its servers into replicas of another.
 //
 // If the servers were counted for another dataset, the slot has moved here, or this server has
 // replaced a primary that may still be running. The cluster lists such a primary without slots.

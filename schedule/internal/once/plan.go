@@ -81,7 +81,8 @@ func (p plan) nextDue(now time.Time) time.Time { return p.due(p.after(now.Add(-p
 func (p plan) through(t time.Time) Checkpoint { return Checkpoint{wholeMs(t), p.after(t)} }
 
 // backfillMark is the time from Done to Next while a backfill is in progress. The same ticks are
-// owed as with the true Next, but all replicas can see the backfill, also after a restart.
+// owed as with the true Next, but all replicas can see the backfill, also after a restart. To a
+// release without this mark, the checkpoint is an ordinary one.
 const backfillMark = 2 * ms
 
 // isBackfilling reports whether an operator has lowered c, and the job has not caught up since.

@@ -151,6 +151,7 @@ func decideMissed(c CatchUp, f facts) decision {
 	case f.newerMissed >= c.Last, f.age > c.Within:
 		return reportMissed.because("WithCatchUp does not cover it")
 	case f.dropped:
+		// With a record as missed, even a release that knows no drop leaves the tick alone.
 		return reportMissed.because("an operator dropped it")
 	case f.reportBegun, f.newerReport:
 		// Once another node restarts, only the replica that began the report can decide the tick,

@@ -14,6 +14,8 @@ import (
 // replica that is not one of the job's watchers skims instead: it peeks at the expired ticks of
 // many jobs in one call. If a tick is neither closed nor running, it scans the job at once. So
 // reports and attempts do not wait for watchers that have died.
+//
+// A scan cannot ask fewer nodes, because a split claim leaves its record on only some.
 
 // skimState is the part of scanState that skims use.
 type skimState struct {

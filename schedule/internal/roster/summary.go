@@ -18,7 +18,8 @@ const (
 )
 
 // A summary describes the jobs of a replica in at most 300 bytes. Keep its encoding stable, or
-// replicas of different versions are no peers.
+// replicas of different versions are no peers. It is needed because services with different jobs
+// can share a prefix.
 //
 // Peers for a job from Add have exactly the same names and schedules in its bucket. The rows of a
 // Source differ between replicas whenever a row has just changed. So peers for a row need only
