@@ -38,6 +38,18 @@ func TestTheOnCallPageQuotesOnlyExistingMessages(t *testing.T) {
 	}
 }
 
+// The status page cites this section by its title, so the test of anchors does not cover it.
+func TestTheOnCallPageHasTheSectionThatTheStatusPageNames(t *testing.T) {
+	t.Parallel()
+	const title = "The nodes' clocks were set back"
+	if !slices.Contains(libraryStrings(t), title) {
+		t.Errorf("the source does not name the section %q", title)
+	}
+	if page := readFiles(t, ".md")[onCallPage]; !strings.Contains(page, "\n## "+title+"\n") {
+		t.Errorf("%s has no section %q", onCallPage, title)
+	}
+}
+
 // quotedMessages returns the code spans in the first column of the page's tables.
 func quotedMessages(t *testing.T) (quotes []string) {
 	t.Helper()
