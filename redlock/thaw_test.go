@@ -22,6 +22,8 @@ import (
 const (
 	thawTimeout = time.Second     // the NodeTimeout of the frozen process
 	freezeTime  = 5 * thawTimeout // longer than the timeout of a health check
+	// lateTimeout ends soon after the freeze, which has used up most of it.
+	lateTimeout = freezeTime + thawTimeout
 )
 
 // Virtual time cannot stop a process, so a child process runs the scenes and stops itself.
@@ -53,27 +55,49 @@ type frozenScene struct {
 	log  logBuffer
 }
 
-func newFrozenScene(t *testing.T) *frozenScene {
+func newFrozenScene(t *testing.T, timeout time.Duration) *frozenScene {
 	s := &frozenScene{node: fakenode.New("node:6379")}
-	s.Client = openOn(t, redlock.Config{NodeTimeout: thawTimeout, Logger: s.log.logger()},
-		[]redisnode.Node{s.node.Link()}, clock.System{})
+	cfg := redlock.Config{NodeTimeout: timeout, TTL: 4 * lateTimeout, Logger: s.log.logger()}
+	s.Client = openOn(t, cfg, []redisnode.Node{s.node.Link()}, clock.System{})
 	wantErr(t, s.Admit(t.Context()))
 	return s
 }
 
+// holdHealthCheck pauses the node, and breaks the subscription, which starts a health check.
+func (s *frozenScene) holdHealthCheck() {
+	s.node.Pause()
+	s.node.Faults().Partition(true)
+	s.node.Faults().Partition(false)
+}
+
+// holdRequest pauses the node, and starts a request. The channel is closed when it has timed out.
+func (s *frozenScene) holdRequest(t *testing.T) <-chan struct{} {
+	s.node.Pause()
+	ended := make(chan struct{})
+	go func() { _, _ = s.Inspect(t.Context(), "k"); close(ended) }()
+	return ended
+}
+
+// wantLock resumes the node, and fails the test if the client blames the node for the freeze.
+func (s *frozenScene) wantLock(t *testing.T, held string) {
+	s.node.Resume()
+	_, err := s.TryLock(t.Context(), "k")
+	if log := s.log.String(); err != nil || strings.Contains(log, "node is failing") {
+		t.Errorf("%s across the freeze: got %v and the log %q, want a lock", held, err, log)
+	}
+}
+
 func runFrozenScenes(t *testing.T) {
-	request, check, outage := newFrozenScene(t), newFrozenScene(t), newFrozenScene(t)
+	request, check := newFrozenScene(t, thawTimeout), newFrozenScene(t, thawTimeout)
+	lateRequest, lateCheck := newFrozenScene(t, lateTimeout), newFrozenScene(t, lateTimeout/4)
+	outage := newFrozenScene(t, thawTimeout)
 	outage.node.Faults().Down(true)
 	_, err := outage.TryLock(t.Context(), "k")
 	wantErr(t, err, redlock.ErrNoQuorum)
 
-	check.node.Pause()
-	check.node.Faults().Partition(true)
-	check.node.Faults().Partition(false) // the broken subscription starts a health check
-
-	request.node.Pause()
-	answered := make(chan struct{})
-	go func() { _, _ = request.Inspect(t.Context(), "k"); close(answered) }()
+	check.holdHealthCheck()
+	lateCheck.holdHealthCheck()
+	ended, endedLate := request.holdRequest(t), lateRequest.holdRequest(t)
 	time.Sleep(thawTimeout / 10) // if nothing is in flight by then, the test only checks less
 
 	outage.node.Faults().Down(false)
@@ -85,12 +109,11 @@ func runFrozenScenes(t *testing.T) {
 
 	_, err = outage.TryLock(t.Context(), "k")
 	wantErr(t, err)
-	<-answered
-	for name, s := range map[string]*frozenScene{"request": request, "health check": check} {
-		s.node.Resume()
-		_, err := s.TryLock(t.Context(), "k")
-		if log := s.log.String(); err != nil || strings.Contains(log, "node is failing") {
-			t.Errorf("%s across the freeze: got %v and the log %q, want a lock", name, err, log)
-		}
-	}
+	<-ended
+	request.wantLock(t, "a request")
+	check.wantLock(t, "a health check")
+	<-endedLate
+	time.Sleep(thawTimeout / 10) // if the health check has not timed out, the test only checks less
+	lateRequest.wantLock(t, "most of a request")
+	lateCheck.wantLock(t, "most of a health check")
 }

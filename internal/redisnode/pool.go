@@ -66,10 +66,10 @@ type connection struct {
 	pipe      redis.Pipeliner // of client, for batches
 	netConn   net.Conn        // of client
 	rtt       time.Duration   // round-trip time when the connection was new
-	pooled    bool            // reused from the pool, not newly made
+	pooled    bool            // older than the call that has taken it
 	answered  bool            // the node has replied since the connection was taken
 	idleSince time.Time
-	renewAt   time.Time   // zero: never
+	madeAt    time.Time   // zero: it is never renewed
 	warm      atomic.Bool // the node has just replied, so the next use skips the liveness check
 
 	generation int64 // of the pool, when the connection was added
@@ -106,7 +106,11 @@ func (p *pool) get(ctx context.Context, probing bool) (*connection, error) {
 	p.mu.Unlock()
 	select {
 	case conn := <-p.idle:
-		if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > conn.rtt {
+		// The connection may have been made for an earlier call, and across a stall of this
+		// process. It may then be closed already, and its round trip includes the stall.
+		conn.pooled = conn.madeAt.Before(requestedAt)
+		rtt := min(conn.rtt, time.Since(requestedAt))
+		if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > rtt {
 			return conn, nil
 		}
 		p.put(conn) // the reply would be late, and a timeout closes the connection
@@ -208,7 +212,7 @@ func (p *pool) connect(ctx context.Context) (*connection, error) {
 		}
 		return nil, err
 	}
-	conn.rtt, conn.renewAt = time.Since(connectedAt), connectedAt.Add(maxConnectionAge)
+	conn.rtt, conn.madeAt = time.Since(connectedAt), connectedAt
 	return conn, nil
 }
 
@@ -219,7 +223,7 @@ func (p *pool) put(conn *connection) {
 		return
 	}
 	conn.answered, conn.idleSince = false, time.Now()
-	isOld := !conn.renewAt.IsZero() && conn.idleSince.After(conn.renewAt)
+	isOld := !conn.madeAt.IsZero() && conn.idleSince.Sub(conn.madeAt) > maxConnectionAge
 	p.addIdle(conn)
 	if isOld {
 		p.startRenewal()

@@ -3,6 +3,7 @@ package redisnode
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"testing"
@@ -101,6 +102,39 @@ func TestIdleConnectionsAreClosedAfterATimeout(t *testing.T) {
 				t.Errorf("after a silence of %v: %v, want %v", after, err, want)
 			}
 			time.Sleep(time.Minute)
+		})
+	}
+}
+
+// A process that is frozen while it connects gets that connection only after the freeze, when a new
+// call may be waiting. The connection may be closed by then, and its round trip spans the freeze.
+func TestConnectionFromBeforeAFreezeFailsNoCall(t *testing.T) {
+	t.Parallel()
+	const freeze = 11 * time.Second
+	for name, result := range map[string]error{"alive": nil, "closed": io.EOF} {
+		synctest.Test(t, func(t *testing.T) {
+			dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			options := redis.Options{Addr: "127.0.0.1:1", Dialer: dial}
+			n := &RedisNode{timeout: time.Second, pool: newPool(options, time.Second, func() {})}
+			conn := &connection{client: redis.NewClient(&options), madeAt: time.Now(), rtt: freeze}
+			time.AfterFunc(freeze+time.Millisecond, func() { n.pool.put(conn) })
+			time.Sleep(freeze)
+
+			ctx, cancel := context.WithTimeout(t.Context(), n.timeout)
+			defer cancel()
+			err := n.withConnection(ctx, false, func(context.Context, *connection) error {
+				return result
+			})
+			if _, stale := errors.AsType[*StaleError](err); stale != (result != nil) ||
+				!errors.Is(err, result) {
+				t.Errorf("%s: got %#v, want %v, in a StaleError if not nil", name, err, result)
+			}
+			n.pool.cancel()
+			n.pool.closeIdle(time.Now())
+			time.Sleep(time.Minute) // let the goroutines of go-redis exit
 		})
 	}
 }

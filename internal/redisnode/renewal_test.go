@@ -31,7 +31,7 @@ func TestOldConnectionsFollowTheAddress(t *testing.T) {
 	serverOfCall := func(age time.Duration) (server string) {
 		t.Helper()
 		err := n.withConnection(t.Context(), false, func(ctx context.Context, c *connection) error {
-			c.renewAt = c.renewAt.Add(-age)
+			c.madeAt = c.madeAt.Add(-age)
 			return c.client.Get(ctx, "name").Scan(&server)
 		})
 		if err != nil {

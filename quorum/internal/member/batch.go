@@ -47,6 +47,9 @@ func (b *sentBatch) reset() {
 		answers: b.answers[:0]}
 }
 
+// halfTime returns the middle of the batch's timeout. The sender wakes then to notice a stall.
+func (b *sentBatch) halfTime() time.Time { return b.sentAt.Add(b.timeout / 2) }
+
 // hasUnanswered reports whether a request still needs its answer. Called with member.mu held.
 func (b *sentBatch) hasUnanswered() bool {
 	return slices.ContainsFunc(b.requests, func(r *Request) bool { return !r.answered })
@@ -136,7 +139,7 @@ func (s *sender) nextBatch(now time.Time) *sentBatch {
 	if len(s.queue) > 0 && s.maySend() { // if false, maySend sets the timer for the rest
 		s.wakeBy(now)
 	}
-	s.wakeBy(now.Add(b.timeout))
+	s.wakeBy(b.halfTime())
 	return b
 }
 
@@ -223,8 +226,9 @@ func (s *sender) deliver(b *sentBatch, err error) bool {
 	switch {
 	case err == nil:
 		s.rtt.add(now.Sub(b.sentAt))
-		m.breaker.recordAnswer(b.sentAt)
-	case awaited && !isOverdue(b.sentAt.Add(b.timeout)):
+		m.breaker.ignoreBefore(b.sentAt)
+	case awaited:
+		s.noticeStall() // the timer may not have fired yet
 		dropped, opened = m.breaker.open(err, b.sentAt)
 	}
 	sendNext := !s.starting && b.direct == nil

@@ -24,8 +24,10 @@ var ErrJoining = errors.New("joining: it is in Config.Joining, so this client do
 // sent even if no caller needs the node, because keys may have to be released there.
 //
 // A failure says nothing about the node once this process has stalled, as a container does that is
-// frozen between requests. A timeout across a stall does not open the breaker, and after a stall an
-// open breaker lets requests pass until the node fails again.
+// frozen between requests. What was sent before a stall does not open the breaker, and after a
+// stall an open breaker lets requests pass until the node fails again. A late timer shows a stall.
+// Timers are set for the end of a timeout and also for its middle, because a stall may end just in
+// time, and leave no time for the reply.
 //
 // A failure also says nothing once the node has answered a later batch or probe. What was lost in a
 // partition, or with one dead connection, times out when the node may have long been back.
@@ -44,7 +46,7 @@ type breaker struct {
 	dueAt    time.Time // when the timer should fire
 	thawedAt time.Time // when a stall was noticed; zero if the node has failed since
 
-	workedAt time.Time // when the newest answered batch or probe was sent
+	countsFrom time.Time // the failure of what was sent earlier is ignored
 }
 
 // maxTimerDelay is how late a timer may fire in a process that has not stalled.
@@ -93,19 +95,19 @@ func (b *breaker) isOpen() bool {
 	return b.err() != nil
 }
 
-// recordAnswer notes that the node has answered what was sent at sentAt. Called with m.mu held.
-func (b *breaker) recordAnswer(sentAt time.Time) {
-	if sentAt.After(b.workedAt) {
-		b.workedAt = sentAt
+// ignoreBefore keeps what was sent before t from opening the breaker. Called with m.mu held.
+func (b *breaker) ignoreBefore(t time.Time) {
+	if t.After(b.countsFrom) {
+		b.countsFrom = t
 	}
 }
 
 // open opens the breaker because what was sent at sentAt has failed, unless it is open already or
-// the node has worked since. The caller must answer the dropped requests, which were not sent.
+// the failure no longer counts. The caller must answer the dropped requests, which were not sent.
 // Called with m.mu held.
 func (b *breaker) open(err error, sentAt time.Time) (dropped []*Request, opened bool) {
 	m := b.m
-	if b.err() != nil || b.workedAt.After(sentAt) || redisnode.IsTestServer(m.node) {
+	if b.err() != nil || b.countsFrom.After(sentAt) || redisnode.IsTestServer(m.node) {
 		return nil, false
 	}
 	opened = b.failure == nil
@@ -171,7 +173,7 @@ func (b *breaker) probe() {
 	if recovered {
 		b.failure, b.thawedAt = nil, time.Time{}
 		b.timer.Stop()
-		b.recordAnswer(sentAt)
+		b.ignoreBefore(sentAt)
 	} else if err != nil && b.failure != nil && (!b.isOutdated() || !sentAt.Before(b.thawedAt)) {
 		b.failure, b.thawedAt = err, time.Time{}
 	}

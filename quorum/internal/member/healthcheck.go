@@ -144,9 +144,10 @@ func (h *healthCheck) run() {
 	defer close(h.finished)
 	m.mu.Unlock()
 
-	began, stalled := time.Now(), watchForStall(guard.HandshakeTrips*m.Timeout())
+	began, timeout := time.Now(), guard.HandshakeTrips*m.Timeout()
+	stalledHalfway, stalledAtEnd := watchForStall(timeout/2), watchForStall(timeout)
 	refusal, err := h.check()
-	if stalled() {
+	if halfway, atEnd := stalledHalfway(), stalledAtEnd(); halfway || atEnd {
 		err = nil // the next check follows as usual
 	}
 

@@ -227,12 +227,12 @@ func (s *sender) wake() {
 		m.mu.Unlock()
 		return
 	}
-	stalled := isOverdue(s.timerAt)
+	s.noticeStall()
 	s.timerAt = time.Time{}
 	expired, stuck := s.expire(now)
 	var dropped []*Request
 	err, opened := m.explainTimeout(errNodeTimeout), false
-	if stuck != nil && !stalled {
+	if stuck != nil {
 		dropped, opened = m.breaker.open(err, stuck.sentAt)
 	}
 	start := s.needsWorker()
@@ -249,6 +249,14 @@ func (s *sender) wake() {
 	answerAll(dropped, Answer{Err: err, unsent: true})
 	if opened {
 		m.healthChanged(err)
+	}
+}
+
+// noticeStall keeps the batches in flight from opening the circuit breaker, if the timer is
+// overdue. Called with m.mu held.
+func (s *sender) noticeStall() {
+	if !s.timerAt.IsZero() && isOverdue(s.timerAt) {
+		s.m.breaker.ignoreBefore(time.Now())
 	}
 }
 
@@ -270,7 +278,9 @@ func (s *sender) expire(now time.Time) (expired expiry, stuck *sentBatch) {
 		if b.direct != nil && !b.hasUnanswered() {
 			b.direct.Abort()
 		}
-		if deadline.After(now) {
+		if half := b.halfTime(); half.After(now) {
+			expired.addDeadline(s.m.Timestamp(half))
+		} else if deadline.After(now) {
 			expired.addDeadline(s.m.Timestamp(deadline))
 		}
 	}
