@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/takeover"
 )
@@ -24,7 +25,7 @@ import (
 // defaults. Use the option on all replicas, with one gocron scheduler for each Elector. It has no
 // effect through AsLocker. These ticks are not taken over:
 //
-//   - A tick that was queued or in progress on the failed leader.
+//   - A tick that the failed leader may have started, because it has started any job since then.
 //   - A tick that is due while Redis restarts, unless Redis is back before the lease expires, and
 //     limit exceeds the downtime plus Config.MaxTTL.
 //   - On a server that may evict keys, the first tick of all, and a tick a month after the last.
@@ -32,7 +33,8 @@ import (
 // While a call waits, gocron drops the job's further ticks, or queues them under LimitModeWait. If
 // Update ends such a wait, gocron may also skip the job's next tick on that replica, in silence.
 // With a healthy leader, only a DurationJob or WithStartImmediately waits long enough to make that
-// likely.
+// likely. Avoid Update while a singleton has ticks queued: if the leader changes twice, one of them
+// can run twice.
 func WithTakeover(limit time.Duration) ElectorOption {
 	return func(e *Elector) { e.waits = &tickWaits{elector: e, limit: limit} }
 }
@@ -119,11 +121,16 @@ func (w *tickWaits) release() {
 	w.tracker.Release()
 }
 
-// yields reports whether the Elector should leave a lease that it has won to the previous leader.
+// yields notes the previous leader of a lease that the Elector has won, and reports whether to
+// leave the lease to that replica.
 func (w *tickWaits) yields(lock *redlock.Lock) bool {
-	_, _, hasPredecessor := w.elector.access.Predecessor(lock)
+	e := w.elector
+	previous, expires, hasPredecessor := e.access.Predecessor(lock)
 	w.lock()
 	defer w.unlock()
+	if hasPredecessor && previous != vote.Identity(e.access.Hold(lock).Token()) {
+		w.tracker.SawRival(time.Since(expires) + e.ttl)
+	}
 	return w.tracker.YieldsLease() && hasPredecessor
 }
 

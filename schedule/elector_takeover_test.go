@@ -208,6 +208,43 @@ func TestTakeoverAddsNoRun(t *testing.T) {
 	})
 }
 
+// Another replica leads for a while, Redis loses its marks, and the first leader returns.
+func TestALeaderThatReturnsAfterALossOfData(t *testing.T) {
+	t.Parallel()
+	join := func(e *election, identity string) contender {
+		e.config.Identity = identity
+		return e.join()
+	}
+	leaveAndReturn := func(e *election, former, other contender) {
+		e.ok(former.Resign(e.Context()))
+		time.Sleep(3 * time.Second)
+		e.cut(other)
+		e.wipe(0)
+		time.Sleep(25 * time.Second)
+		for _, n := range e.nodes.Nodes() {
+			n.Heal()
+		}
+	}
+	inElection(t, "repeats no tick from its queue", func(e *election) {
+		e.slots = gocron.LimitModeWait
+		former, other := join(e, "a"), join(e, "b")
+		_, err := former.NewJob(gocron.CronJob("58 0 * * * *", true),
+			gocron.NewTask(time.Sleep, 42100*time.Millisecond))
+		e.ok(err)
+		e.sleepUntil(62 * time.Second)
+		leaveAndReturn(e, former, other)
+		e.sleepUntil(130 * time.Second)
+		e.want(2, "started late")
+	})
+	inElection(t, "loses no tick if it has no queue", func(e *election) {
+		former, other := join(e, "a"), join(e, "b")
+		e.sleepUntil(62 * time.Second)
+		leaveAndReturn(e, former, other)
+		e.sleepUntil(190 * time.Second)
+		e.want(3, "took over")
+	})
+}
+
 func TestTakeoverBesideADurationJob(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -18,12 +18,12 @@
 // A lost tick is then better than a repeated one. Waiting is an option because a waiting call
 // occupies a slot of gocron, and stops its job's timer. A new leader skips a tick in these cases:
 //
-//   - The tick was queued or starting on the leader that failed, or that leader has started any job
-//     since it was due. A standby cannot see which job.
+//   - The leader that failed has started any job since the tick was due, or just before. A standby
+//     cannot see which job, so the tick may only have been queued there.
 //   - gocron did not ask within 250 ms of the tick, because the process started later or an earlier
 //     call was waiting.
 //   - The new leader ran this job in an earlier term, and another leader has since run only other
-//     jobs. The call may then be for an old tick in gocron's queue.
+//     jobs, or Redis has lost its marks. The call may then be for an old tick in gocron's queue.
 //   - The old leader's clock was set back shortly before its last run.
 //   - The tick was due during a restart of Redis that outlasted the lease.
 //   - The nodes cannot show that they have kept their data: nodes are joining, the restart guard is
@@ -31,6 +31,10 @@
 //
 // A wrong clock makes a late start repeat a tick only if the nodes also lose their data, or if the
 // previous leader lacked the option.
+//
+// A job is known only by its context, which Update replaces. A tick that stays in a singleton's
+// queue across an Update therefore looks new. Doubting every new job after one has ended would cost
+// unrelated jobs their takeover.
 //
 // The package does no I/O and reads no clock. Unless a comment says otherwise, a time is a wall
 // clock's reading since the Unix epoch.

@@ -33,6 +33,7 @@ func (n Node) lastTick() time.Duration {
 type marks struct {
 	marked time.Duration // their newest mark
 	lost   time.Duration // the nodes may have lost marks up to this time
+	rival  time.Duration // another replica is known to have led at this time
 
 	nodes     int
 	own       string        // owner token of the last term that has read the marks, and then run
@@ -66,7 +67,11 @@ func (m *marks) learn(seen []Node, term string, now time.Duration) (proven bool)
 	}
 	if len(losses) >= m.quorum() {
 		slices.Sort(losses)
-		m.lost, proven = max(m.lost, losses[m.quorum()-1]), term != ""
+		loss := losses[m.quorum()-1]
+		m.lost, proven = max(m.lost, loss), term != ""
+		if m.rival <= loss && loss < now { // a restart has erased any mark of that replica
+			m.marked = max(m.marked, m.rival)
+		}
 	}
 	m.limitTo(now)
 	return proven

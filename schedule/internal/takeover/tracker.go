@@ -137,6 +137,9 @@ func (t *Tracker) Learn(seen []Node, term string) {
 	t.reportRead(seen)
 }
 
+// SawRival records that another replica has held the lease the given time ago.
+func (t *Tracker) SawRival(ago time.Duration) { t.marks.rival = t.now.Wall - ago }
+
 // YieldsLease reports whether this replica should give up a lease that it has just won. It had to
 // refuse a tick after a loss of data, but the previous leader may know that the tick has not run.
 func (t *Tracker) YieldsLease() bool {
