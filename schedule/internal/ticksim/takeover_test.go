@@ -210,8 +210,9 @@ func (s *takeoverScene) injectFault() {
 			time.Sleep(d/4 + between(s.rng, 3*time.Second, 8*time.Second))
 		}
 	case "resign":
-		go r.elector.Resign(context.Background())
+		go s.failing(r).elector.Resign(context.Background())
 	case "restart":
+		s.failures = append(s.failures, leaderFailure{at: time.Since(s.began)})
 		for _, n := range s.nodes[s.rng.IntN(len(s.nodes)):] {
 			n.RestartEmpty()
 		}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // A gocronTick is a job's scheduled time, or the time of a RunNow. Like all times in this file, it
@@ -42,7 +44,7 @@ type leaderTerm struct {
 	began     time.Duration
 }
 
-// A leaderFailure is the time at which a leader failed or stopped, and the error of its clock.
+// A leaderFailure is the time at which a leader or its nodes failed, and the error of its clock.
 type leaderFailure struct{ at, skew time.Duration }
 
 // confirmTime is the longest that a call takes on a healthy leader.
@@ -110,35 +112,27 @@ func (s *takeoverScene) excuseRepeat(runs []gocronCall, plain *takeoverScene) st
 	switch c := runs[len(runs)-1]; {
 	case !c.option:
 		return "the replica lacks the option"
-	case c.led && s.kind == fullQueues && c.asked-c.at > guard && s.ranBefore(c):
-		return "queued behind a run from the leader's earlier term"
 	case c.led && s.kind == wrongClocks && c.answered-c.asked <= confirmTime:
 		return plain.compareElections(c, s)
 	}
 	return ""
 }
 
-// ranBefore reports whether the call follows a run that its replica has started in an earlier term.
-func (s *takeoverScene) ranBefore(c gocronCall) bool {
-	began := s.termAt(c.asked).began
-	return slices.ContainsFunc(s.calls, func(run gocronCall) bool {
-		ended := run.answered + s.jobs[run.job].takes
-		return run.by == c.by && run.err == nil && run.answered < began && ended > began
-	})
-}
-
-// seemsQueued reports whether a leader has had an earlier term, and the call is either late or its
-// first since the runs of that term.
+// seemsQueued reports whether a leader has had an earlier term, and the call is its first since the
+// runs of that term, or is late. A RunNow can make a DurationJob look like a late crontab.
 func (s *takeoverScene) seemsQueued(call gocronCall) bool {
-	var ranEarlier, ranLast bool
+	var ranEarlier, ranLast, ranNow bool
 	began := s.termAt(call.asked).began
 	for _, c := range s.calls {
 		if c.by == call.by && c.answered <= call.asked-guard/2 {
 			ranLast = c.err == nil && c.answered < began
 			ranEarlier = ranEarlier || ranLast
+			if c.job == call.job {
+				ranNow = ranLast && (ranNow || slices.Contains(s.manual, c.at))
+			}
 		}
 	}
-	return ranLast || ranEarlier && call.asked-call.at > guard/2+s.skew
+	return ranLast || ranNow || ranEarlier && call.asked-call.at > guard/2+s.skew
 }
 
 // ranAlike reports whether this scene has the same run, on the same replica and at the same time.
@@ -176,12 +170,31 @@ func (s *takeoverScene) compareElections(run gocronCall, other *takeoverScene) s
 	return "other leaders were elected"
 }
 
+// withinGuard reports whether a call would be refused without the option too, because another
+// replica has just started a run. The replicas' clocks can widen the guard.
+func (s *takeoverScene) withinGuard(call gocronCall) bool {
+	return slices.ContainsFunc(s.calls, func(c gocronCall) bool {
+		return c.err == nil && c.by != call.by && c.asked < call.asked &&
+			call.asked-c.asked <= guard+s.skew+confirmTime
+	})
+}
+
 // excuseLoss returns why a tick is lost although the plain scene has run it, or "".
 func (s *takeoverScene) excuseLoss(run gocronCall, plain *takeoverScene) string {
-	tick, leader := run.gocronTick, s.termAt(run.asked)
 	if why := s.compareElections(run, plain); why != "" {
-		return why
+		// Other elections excuse no tick that a leader with the option has refused.
+		i := slices.IndexFunc(s.calls, func(c gocronCall) bool {
+			return c.gocronTick == run.gocronTick && c.led && c.option &&
+				c.answered-c.asked <= confirmTime && errors.Is(c.err, redlock.ErrHeld)
+		})
+		if i < 0 {
+			return why
+		}
+		if run = s.calls[i]; s.withinGuard(run) {
+			return why + ", and it was within their guard"
+		}
 	}
+	tick, leader := run.gocronTick, s.termAt(run.asked)
 	if s.failedWithin(run.asked, run.asked+confirmTime) || run.answered-run.asked > confirmTime {
 		return "a fault met the leader's confirmation"
 	}
@@ -191,9 +204,9 @@ func (s *takeoverScene) excuseLoss(run gocronCall, plain *takeoverScene) string 
 			c.answered <= run.asked && run.asked-c.answered < guard/2 {
 			return "it may have been queued behind a call that had just waited in vain"
 		}
-		if s.kind == wrongClocks && c.err == nil && c.by == leader.after &&
-			tick.at%time.Second < guard/2 && c.at/time.Second == tick.at/time.Second {
-			return "the previous leader's fast clock had begun the same second"
+		if s.kind == wrongClocks && c.err == nil && c.by != leader.by && c.asked < run.asked &&
+			(c.at >= tick.at || tick.at%time.Second < guard/2 && c.at >= tick.at.Truncate(time.Second)) {
+			return "an earlier leader's fast clock had reached it"
 		}
 		if c.gocronTick == tick && c.by == leader.by && c.option && s.seemsQueued(c) {
 			return "a leader that had returned could not rule out an old tick in its queue"
