@@ -119,7 +119,8 @@ func (s *takeoverScene) excuseRepeat(runs []gocronCall, plain *takeoverScene) st
 }
 
 // seemsQueued reports whether a leader has had an earlier term, and the call is its first since the
-// runs of that term, or is late. A RunNow can make a DurationJob look like a late crontab.
+// runs of that term, or is late. A RunNow can look like a late crontab, or make a DurationJob
+// look like one.
 func (s *takeoverScene) seemsQueued(call gocronCall) bool {
 	var ranEarlier, ranLast, ranNow bool
 	began := s.termAt(call.asked).began
@@ -128,7 +129,8 @@ func (s *takeoverScene) seemsQueued(call gocronCall) bool {
 			ranLast = c.err == nil && c.answered < began
 			ranEarlier = ranEarlier || ranLast
 			if c.job == call.job {
-				ranNow = ranLast && (ranNow || slices.Contains(s.manual, c.at))
+				ranNow = ranLast &&
+					(ranNow || slices.Contains(s.manual, c.at) || slices.Contains(s.manual, call.at))
 			}
 		}
 	}
