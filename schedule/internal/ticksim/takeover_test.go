@@ -44,6 +44,7 @@ type takeoverScene struct {
 	replicas []*gocronReplica
 	started  int
 	failures []leaderFailure
+	victims  []faultVictim
 	manual   []time.Duration // the times of RunNow
 
 	mu    sync.Mutex // guards the fields below
@@ -221,6 +222,7 @@ func (s *takeoverScene) injectFault() {
 
 // failing records that r is about to fail or stop, and returns it.
 func (s *takeoverScene) failing(r *gocronReplica) *gocronReplica {
+	s.victims = append(s.victims, faultVictim{r.name, time.Since(s.began)})
 	if r.leading.Load() {
 		s.failures = append(s.failures, leaderFailure{time.Since(s.began), r.skew})
 	}

@@ -28,8 +28,9 @@ type gocronCall struct {
 	gocronTick
 	by              string
 	asked, answered time.Duration
-	led             bool // the replica was the leader when gocron asked
-	option          bool // the replica has WithTakeover
+	skew            time.Duration // of the replica's clock
+	led             bool          // the replica was the leader when gocron asked
+	option          bool          // the replica has WithTakeover
 	err             error
 }
 
@@ -37,6 +38,9 @@ type gocronCall struct {
 func (c gocronCall) waited() bool {
 	return c.option && (!c.led || c.answered-c.asked > confirmTime)
 }
+
+// clock returns when gocron asked, by the replica's clock.
+func (c gocronCall) clock() time.Duration { return c.asked + c.skew }
 
 // A leaderTerm is the start of a replica's term.
 type leaderTerm struct {
@@ -46,6 +50,12 @@ type leaderTerm struct {
 
 // A leaderFailure is the time at which a leader or its nodes failed, and the error of its clock.
 type leaderFailure struct{ at, skew time.Duration }
+
+// A faultVictim is a replica that failed or stopped, as leader or not.
+type faultVictim struct {
+	name string
+	at   time.Duration
+}
 
 // confirmTime is the longest that a call takes on a healthy leader.
 const confirmTime = 10 * time.Millisecond
@@ -134,7 +144,8 @@ func (s *takeoverScene) seemsQueued(call gocronCall) bool {
 			}
 		}
 	}
-	return ranLast || ranNow || ranEarlier && call.asked-call.at > guard/2+s.skew
+	late := call.clock()-call.at.Truncate(time.Second) > guard/2 && call.clock()-call.at > confirmTime
+	return ranLast || ranNow || ranEarlier && late
 }
 
 // ranAlike reports whether this scene has the same run, on the same replica and at the same time.
@@ -155,6 +166,16 @@ func (s *takeoverScene) termAt(at time.Duration) (last leaderTerm) {
 	return last
 }
 
+// lastVictim returns the replica that has last failed by the given time.
+func (s *takeoverScene) lastVictim(at time.Duration) (name string) {
+	for _, v := range s.victims {
+		if v.at <= at {
+			name = v.name
+		}
+	}
+	return name
+}
+
 // compareElections returns how the elections before a run differ in the other scene, or "". Which
 // standby wins, and when, depends on random delays that no seed fixes.
 func (s *takeoverScene) compareElections(run gocronCall, other *takeoverScene) string {
@@ -164,6 +185,8 @@ func (s *takeoverScene) compareElections(run gocronCall, other *takeoverScene) s
 			(t.began-theirs.began).Abs() < time.Second
 	}
 	switch {
+	case same(s.termAt(run.asked)) && s.lastVictim(run.asked) != other.lastVictim(run.asked):
+		return "the last fault met another replica"
 	case same(s.termAt(run.asked)):
 		return ""
 	case same(s.termAt(run.asked + time.Second)):
@@ -197,6 +220,10 @@ func (s *takeoverScene) excuseLoss(run gocronCall, plain *takeoverScene) string 
 		}
 	}
 	tick, leader := run.gocronTick, s.termAt(run.asked)
+	due := min(tick.at, run.clock()) // by the leader's clock, also for a RunNow
+	if due%time.Second < guard/2 {
+		due = due.Truncate(time.Second)
+	}
 	if s.failedWithin(run.asked, run.asked+confirmTime) || run.answered-run.asked > confirmTime {
 		return "a fault met the leader's confirmation"
 	}
@@ -207,7 +234,7 @@ func (s *takeoverScene) excuseLoss(run gocronCall, plain *takeoverScene) string 
 			return "it may have been queued behind a call that had just waited in vain"
 		}
 		if s.kind == wrongClocks && c.err == nil && c.by != leader.by && c.asked < run.asked &&
-			(c.at >= tick.at || tick.at%time.Second < guard/2 && c.at >= tick.at.Truncate(time.Second)) {
+			c.clock() >= due {
 			return "an earlier leader's fast clock had reached it"
 		}
 		if c.gocronTick == tick && c.by == leader.by && c.option && s.seemsQueued(c) {
