@@ -42,10 +42,10 @@ func (c gocronCall) waited() bool {
 // clock returns when gocron asked, by the replica's clock.
 func (c gocronCall) clock() time.Duration { return c.asked + c.skew }
 
-// A leaderTerm is the start of a replica's term.
+// A leaderTerm is a replica's term.
 type leaderTerm struct {
-	by, after string // its leader, and the one before
-	began     time.Duration
+	by, after    string // its leader, and the one before
+	began, ended time.Duration
 }
 
 // A leaderFailure is the time at which a leader or its nodes failed, and the error of its clock.
@@ -232,6 +232,11 @@ func (s *takeoverScene) excuseLoss(run gocronCall, plain *takeoverScene) string 
 		if c.by == leader.by && c.err != nil && c.option && c.answered-c.asked > guard/5 &&
 			c.answered <= run.asked && run.asked-c.answered < guard/2 {
 			return "it may have been queued behind a call that had just waited in vain"
+		}
+		if c.by == leader.by && c.option && errors.Is(c.err, redlock.ErrHeld) &&
+			(c.answered-leader.ended).Abs() < confirmTime && leader.ended <= run.asked &&
+			run.asked < leader.ended+time.Second {
+			return "a leader that doubted its queue had just resigned, and no standby followed"
 		}
 		if s.kind == wrongClocks && c.err == nil && c.by != leader.by && c.asked < run.asked &&
 			c.clock() >= due {
