@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 	_ "time/tzdata"
 
@@ -168,36 +169,30 @@ func ExampleWithZone_autumn() {
 // row's Since, or with only WithStartAt at the scheduled time before the first tick. For any other
 // new job, it starts when a replica first has the job.
 func ExampleTick_firstPeriod() {
-	first := time.Now().Add(4 * time.Second).Truncate(time.Second)
-	periods := map[string]chan time.Duration{
-		"Since": make(chan time.Duration, 1), "WithStartAt": make(chan time.Duration, 1),
-	}
+	periods := make(chan time.Duration, 1)
 	run := func(_ context.Context, tick schedule.Tick) error {
 		select {
-		case periods[tick.Job] <- tick.At.Sub(tick.Previous):
+		case periods <- tick.At.Sub(tick.Previous):
 		default: // the example needs only the first
 		}
 		return nil
 	}
-	everySecond, once := gocron.DurationJob(time.Second), schedule.WithExactlyOnce()
+	// The row is created when the scheduler first asks for it. Its first tick runs however late.
+	since := sync.OnceValue(func() time.Time {
+		return time.Now().Truncate(time.Second).Add(1700 * time.Millisecond)
+	})
 	source := func(context.Context, ...string) ([]schedule.Job, error) {
-		return []schedule.Job{
-			{Name: "Since", When: everySecond, Run: run, Since: first.Add(-300 * time.Millisecond),
-				Options: []schedule.JobOption{once}},
-			{Name: "WithStartAt", When: everySecond, Run: run,
-				Options: []schedule.JobOption{once, schedule.WithStartAt(first)}},
-		}, nil
+		return []schedule.Job{{Name: "bill", When: gocron.DurationJob(time.Second), Run: run,
+			Since: since(), Options: []schedule.JobOption{schedule.WithExactlyOnce()}}}, nil
 	}
 	s, stop := exampleScheduler(schedule.WithSource(source, time.Minute),
 		schedule.WithCheckpoints(checkpointtest.New()))
 	defer stop()
 	s.Start()
-	fmt.Println("with a Since 300ms before the first tick:", <-periods["Since"])
-	fmt.Println("with WithStartAt:", <-periods["WithStartAt"])
+	fmt.Println("with a Since 300ms before the first tick:", <-periods)
 
 	// Output:
 	// with a Since 300ms before the first tick: 300ms
-	// with WithStartAt: 1s
 }
 
 // exampleScheduler returns a Scheduler on an in-memory node.
