@@ -308,7 +308,7 @@ groups:
         for: 30s
         labels: { severity: page }
         annotations:
-          summary: "Voting nodes: {{ $value }}. Locks cannot be acquired, and ticks are being missed"
+          summary: "Voting nodes: {{ $value }}. Locks cannot be acquired, and ticks are being missed or lost"
           description: >-
             `quorumlock nodes` says why each node does not vote. Restore a majority, and do not
             restart a healthy node. See docs/on-call.md#there-is-no-quorum.

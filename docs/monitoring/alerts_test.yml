@@ -319,7 +319,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: shop }
             exp_annotations:
-              summary: "Voting nodes: 1. Locks cannot be acquired, and ticks are being missed"
+              summary: "Voting nodes: 1. Locks cannot be acquired, and ticks are being missed or lost"
               description: "`quorumlock nodes` says why each node does not vote. Restore a majority, and do not restart a healthy node. See docs/on-call.md#there-is-no-quorum."
       - { eval_time: 25m, alertname: NoNodeToSpare, exp_alerts: [] }
 
@@ -339,7 +339,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: shop, quorumlock_quorum: orders }
             exp_annotations:
-              summary: "Voting nodes: 0. Locks cannot be acquired, and ticks are being missed"
+              summary: "Voting nodes: 0. Locks cannot be acquired, and ticks are being missed or lost"
               description: "`quorumlock nodes` says why each node does not vote. Restore a majority, and do not restart a healthy node. See docs/on-call.md#there-is-no-quorum."
 
   - name: three voting nodes of four raise NoNodeToSpare; a single-node setup does not
