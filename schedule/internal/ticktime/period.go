@@ -16,7 +16,7 @@ var longUnit = regexp.MustCompile(`^(\d+(?:\.\d+)?)([wd])`)
 func ParseDuration(text string) (time.Duration, error) {
 	text = strings.Join(strings.Fields(text), "")
 	if strings.HasSuffix(text, "M") && !strings.ContainsAny(text, "hH") {
-		return 0, errors.New("M can mean months or minutes")
+		return 0, errors.New("the unit M can mean months or minutes")
 	}
 	inHours := ""
 	for text = strings.ToLower(text); longUnit.MatchString(text); {
