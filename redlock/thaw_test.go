@@ -16,11 +16,12 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
+	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
 const (
-	thawTimeout = time.Second     // the NodeTimeout of the frozen process
+	thawTimeout = 2 * time.Second // the NodeTimeout of the frozen process
 	freezeTime  = 5 * thawTimeout // longer than the timeout of a health check
 	// lateTimeout ends soon after the freeze, which has used up most of it.
 	lateTimeout = freezeTime + thawTimeout
@@ -53,13 +54,24 @@ type frozenScene struct {
 	*redlock.Client
 	node *fakenode.Node
 	log  logBuffer
+
+	setupLog int // the length of the log before the scene began
 }
 
 func newFrozenScene(t *testing.T, timeout time.Duration) *frozenScene {
 	s := &frozenScene{node: fakenode.New("node:6379")}
 	cfg := redlock.Config{NodeTimeout: timeout, TTL: 4 * lateTimeout, Logger: s.log.logger()}
 	s.Client = openOn(t, cfg, []redisnode.Node{s.node.Link()}, clock.System{})
-	wantErr(t, s.Admit(t.Context()))
+	// On a busy machine, the first calls can time out.
+	realclient.Admit(t, s.Client)
+	realclient.Eventually(t, "take a first lock", func() error {
+		lock, err := s.TryLock(t.Context(), time.Now().String())
+		if err != nil {
+			return err
+		}
+		return lock.Unlock(t.Context())
+	})
+	s.setupLog = len(s.log.String())
 	return s
 }
 
@@ -82,7 +94,7 @@ func (s *frozenScene) holdRequest(t *testing.T) <-chan struct{} {
 func (s *frozenScene) wantLock(t *testing.T, held string) {
 	s.node.Resume()
 	_, err := s.TryLock(t.Context(), "k")
-	if log := s.log.String(); err != nil || strings.Contains(log, "node is failing") {
+	if log := s.log.String()[s.setupLog:]; err != nil || strings.Contains(log, "node is failing") {
 		t.Errorf("%s across the freeze: got %v and the log %q, want a lock", held, err, log)
 	}
 }
