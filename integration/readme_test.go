@@ -25,7 +25,7 @@ var readmeRun = regexp.MustCompile(`(?m)^(.*) sending the newsletter$`)
 func TestTheReadmesElectorRunsEachTickOnce(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 3)
-	f.admittedClient(redlock.Config{TTL: redlock.DefaultTTL})
+	f.admittedClient(redlock.Config{TTL: redlock.DefaultTTL, Prefix: "shop:"}) // as in the program
 	var group *replicaproc.TestGroup[struct{}]
 	record := func() *ticktest.Record { return readmeRuns(f, group.Replicas()) }
 	group = replicaproc.ForTest[struct{}](t, record)
