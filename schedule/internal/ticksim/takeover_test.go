@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -134,6 +135,7 @@ func (s *takeoverScene) run() {
 		r.crash()
 	}
 	time.Sleep(3 * time.Minute) // until all runs have ended
+	synctest.Wait()             // orders the replicas' records before the checks; a sleep does not
 }
 
 // edit updates or removes a job on all replicas, or calls its RunNow on one. It does so early in a
