@@ -3,11 +3,12 @@ package mutants
 import "slices"
 
 // All lists every mutant. The tables are grouped by the code that their mutants change.
-var All = slices.Concat(voteMutants, quorumMutants, memberMutants, ledgerMutants, nodeMutants,
-	scriptMutants, redlockMutants, specMutants, scheduleMutants, evictionMutants, sqlMutants,
-	retryMutants, waitMutants, slotMutants, requestMutants, controlMutants, protocolMutants,
-	simMutants, clusterMutants, joiningMutants, listsMutants, planMutants, sourceMutants,
-	editMutants, rosterMutants, stallMutants, onceMutants, historyMutants)
+var All = slices.Concat(voteMutants, quorumMutants, memberMutants, guardMutants, ledgerMutants,
+	nodeMutants, scriptMutants, redlockMutants, specMutants, scheduleMutants, recoveryMutants,
+	electorMutants, evictionMutants, sqlMutants, retryMutants, waitMutants, slotMutants,
+	requestMutants, controlMutants, protocolMutants, simMutants, clusterMutants, joiningMutants,
+	listsMutants, planMutants, sourceMutants, editMutants, rosterMutants, stallMutants, onceMutants,
+	historyMutants)
 
 // shortRun limits the lock simulation to 600 fixed schedules. It stops at the first that fails.
 var shortRun = []string{"QUORUMLOCK_SCHEDULES=600", "QUORUMLOCK_SEED=1"}
