@@ -4,10 +4,12 @@ package redlock_test
 
 import (
 	"bufio"
+	"context"
 	"os"
 	"os/exec"
 	"os/signal"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -49,10 +51,37 @@ func TestFailuresBeforeAFreezeDoNotFailCallsAfterIt(t *testing.T) {
 	wantErr(t, child.Wait())
 }
 
+// A watchedLink lets a test follow the next request that a client sends.
+type watchedLink struct {
+	*fakenode.Link
+	armed       atomic.Bool
+	sent, ended chan struct{} // closed for the first request after armed was set
+}
+
+func (l *watchedLink) Exec(ctx context.Context, batch *redisnode.Batch) error {
+	defer l.watch()()
+	return l.Link.Exec(ctx, batch)
+}
+
+func (l *watchedLink) Describe(ctx context.Context) (redisnode.ServerInfo, error) {
+	defer l.watch()()
+	return l.Link.Describe(ctx)
+}
+
+// watch notes that a request has begun, and returns a function that notes its end.
+func (l *watchedLink) watch() (end func()) {
+	if !l.armed.Swap(false) {
+		return func() {}
+	}
+	close(l.sent)
+	return func() { close(l.ended) }
+}
+
 // A frozenScene is a client with its own node.
 type frozenScene struct {
 	*redlock.Client
 	node *fakenode.Node
+	link watchedLink
 	log  logBuffer
 
 	setupLog int // the length of the log before the scene began
@@ -60,8 +89,9 @@ type frozenScene struct {
 
 func newFrozenScene(t *testing.T, timeout time.Duration) *frozenScene {
 	s := &frozenScene{node: fakenode.New("node:6379")}
+	s.link.Link, s.link.sent, s.link.ended = s.node.Link(), make(chan struct{}), make(chan struct{})
 	cfg := redlock.Config{NodeTimeout: timeout, TTL: 4 * lateTimeout, Logger: s.log.logger()}
-	s.Client = openOn(t, cfg, []redisnode.Node{s.node.Link()}, clock.System{})
+	s.Client = openOn(t, cfg, []redisnode.Node{&s.link}, clock.System{})
 	// On a busy machine, the first calls can time out.
 	realclient.Admit(t, s.Client)
 	realclient.Eventually(t, "take a first lock", func() error {
@@ -76,17 +106,23 @@ func newFrozenScene(t *testing.T, timeout time.Duration) *frozenScene {
 }
 
 // holdHealthCheck pauses the node, and breaks the subscription, which starts a health check.
+// It returns when the check is in flight.
 func (s *frozenScene) holdHealthCheck() {
 	s.node.Pause()
+	s.link.armed.Store(true)
 	s.node.Faults().Partition(true)
 	s.node.Faults().Partition(false)
+	<-s.link.sent
 }
 
-// holdRequest pauses the node, and starts a request. The channel is closed when it has timed out.
+// holdRequest pauses the node, and returns when a request is in flight. The channel is closed when
+// the request has timed out.
 func (s *frozenScene) holdRequest(t *testing.T) <-chan struct{} {
 	s.node.Pause()
+	s.link.armed.Store(true)
 	ended := make(chan struct{})
 	go func() { _, _ = s.Inspect(t.Context(), "k"); close(ended) }()
+	<-s.link.sent
 	return ended
 }
 
@@ -110,7 +146,6 @@ func runFrozenScenes(t *testing.T) {
 	check.holdHealthCheck()
 	lateCheck.holdHealthCheck()
 	ended, endedLate := request.holdRequest(t), lateRequest.holdRequest(t)
-	time.Sleep(thawTimeout / 10) // if nothing is in flight by then, the test only checks less
 
 	outage.node.Faults().Down(false)
 	thawed := make(chan os.Signal, 1)
@@ -125,7 +160,7 @@ func runFrozenScenes(t *testing.T) {
 	request.wantLock(t, "a request")
 	check.wantLock(t, "a health check")
 	<-endedLate
-	time.Sleep(thawTimeout / 10) // if the health check has not timed out, the test only checks less
 	lateRequest.wantLock(t, "most of a request")
+	<-lateCheck.link.ended
 	lateCheck.wantLock(t, "most of a health check")
 }
