@@ -19,7 +19,9 @@ x-replica: &replica
     ADMIN_PASSWORD: ${ADMIN_PASSWORD:?choose one for the status page}
   volumes: ["shop:/data"]
   read_only: true
-  depends_on: [redis-1, redis-2, redis-3]
+  # The engine fills the empty volume from the image when it creates a container. That fails if it
+  # creates two at once, so web-1 goes first.
+  depends_on: [web-1]
   stop_grace_period: 30s
   restart: unless-stopped
 
@@ -38,6 +40,7 @@ services:
   web-1:
     <<: *replica
     hostname: web-1
+    depends_on: [redis-1, redis-2, redis-3]
     ports: ["127.0.0.1:${PORT_1-8081}:8080"]
   web-2:
     <<: *replica
