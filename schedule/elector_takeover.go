@@ -30,11 +30,16 @@ import (
 //     limit exceeds the downtime plus Config.MaxTTL.
 //   - On a server that may evict keys, the first tick of all, and a tick a month after the last.
 //
-// While a call waits, gocron drops the job's further ticks, or queues them under LimitModeWait. If
-// Update ends such a wait, gocron may also skip the job's next tick on that replica, in silence.
-// With a healthy leader, only a DurationJob or WithStartImmediately waits long enough to make that
-// likely. Avoid Update while a singleton has ticks queued: if the leader changes twice, one of them
-// can run twice.
+// While a call waits, gocron drops the job's further ticks, or queues them under LimitModeWait. The
+// call also occupies a slot of WithLimitConcurrentJobs, so the same can happen to other jobs.
+//
+// A DurationJob is due at another time on each replica. If its call waits, a change of leader can
+// add a run.
+//
+// If Update ends a wait, gocron may skip the job's next tick on that replica, in silence. With a
+// healthy leader, only a DurationJob or WithStartImmediately waits long enough to make that likely.
+// Avoid Update while a singleton has ticks queued: if the leader changes twice, one of them can run
+// twice.
 func WithTakeover(limit time.Duration) ElectorOption {
 	return func(e *Elector) { e.waits = &tickWaits{elector: e, limit: limit} }
 }
