@@ -245,6 +245,31 @@ func TestALeaderThatReturnsAfterALossOfData(t *testing.T) {
 	})
 }
 
+// The restart outlasts the lease, but no other replica can have run a tick.
+func TestTheOnlyReplicaKeepsLateCallsAfterALossOfData(t *testing.T) {
+	t.Parallel()
+	inElection(t, "ticks in its queue", func(e *election) {
+		e.slots = gocron.LimitModeWait
+		_, err := e.join().NewJob(gocron.CronJob("10 1 * * * *", true),
+			gocron.NewTask(time.Sleep, 200500*time.Millisecond))
+		e.ok(err)
+		e.sleepUntil(75 * time.Second)
+		e.wipe(15 * time.Second)
+		e.sleepUntil(310 * time.Second)
+		e.want(5, "restarted")
+	})
+	inElection(t, "RunNow", func(e *election) {
+		e.crontab("0 1 * * * *")
+		only := e.join()
+		e.sleepUntil(75 * time.Second)
+		e.wipe(15 * time.Second)
+		e.sleepUntil(200500 * time.Millisecond)
+		e.ok(only.Jobs()[0].RunNow())
+		e.sleepUntil(240 * time.Second)
+		e.want(2, "restarted")
+	})
+}
+
 func TestTakeoverBesideADurationJob(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -28,7 +28,6 @@ type Call struct {
 	mayWait    bool
 	waited     bool // it has got the verdict Wait
 	suspect    bool
-	overdue    bool // a late crontab, queued since before the nodes lost their marks
 }
 
 // Mark returns the time that the nodes must store before the tick starts.
@@ -80,7 +79,6 @@ func (t *Tracker) Begin(key any, asked clock.Reading) (c *Call, isNew bool) {
 	if c.likely = t.behind(asked.Wall, t.run); early {
 		c.likely = min(c.likely, asked.Wall-min(asked.Wall%time.Second, t.guard))
 	} else if j.early && asked.Since(j.asked) < maxRun {
-		c.overdue = c.likely < asked.Wall && c.likely <= t.marks.lost
 		c.likely = t.behind(c.likely, j.run)
 	}
 	c.suspect = early && (restarted || t.age() < t.run.until)

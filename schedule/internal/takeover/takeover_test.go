@@ -147,7 +147,9 @@ func TestALeaderDoubtsOnlyQueuedCalls(t *testing.T) {
 
 func TestAReturningLeaderDoubtsACrontabOnlyLateInASecond(t *testing.T) {
 	t.Parallel()
-	for late, want := range map[time.Duration]Verdict{0: Usual, 240 * ms: Usual, 700 * ms: Marked} {
+	for late, want := range map[time.Duration]Verdict{
+		0: Usual, 240 * ms: Usual, 700 * ms: Marked, maxRun + 700*ms: Usual,
+	} {
 		r := newReplica()
 		r.run("a")
 		r.wait("b", 0, Marked)
@@ -155,23 +157,6 @@ func TestAReturningLeaderDoubtsACrontabOnlyLateInASecond(t *testing.T) {
 		r.pass(5*s + late)
 		if got := r.Check(r.ask("a")); got != want {
 			t.Errorf("%v late: got %d, want %d", late, got, want)
-		}
-	}
-}
-
-func TestAReturningLeaderDoubtsALateCrontabAfterALossOfData(t *testing.T) {
-	t.Parallel()
-	for after, want := range map[time.Duration]Verdict{
-		5 * s: Usual, 5700 * ms: Lost, maxRun + 700*ms: Usual,
-	} {
-		r := newReplica()
-		r.run("a")
-		r.pass(2 * s)
-		r.Observe(r.now, "term", 10*s)
-		r.Learn([]Node{{Holder: "term", Since: tick + s}}, "term")
-		r.pass(after - 2*s)
-		if got := r.Check(r.ask("a")); got != want {
-			t.Errorf("%v after its run: got %d, want %d", after, got, want)
 		}
 	}
 }

@@ -86,8 +86,6 @@ func (t *Tracker) Check(c *Call) Verdict {
 			return Wait
 		case c.likely <= t.marks.marked: // the tick was queued here, or that leader's clock is ahead
 			return Marked
-		case c.overdue:
-			return Lost
 		}
 		return Usual
 	}
