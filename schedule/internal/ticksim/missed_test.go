@@ -79,10 +79,12 @@ func (c *checker) explainMissed(id tickID) (why *excuse, violation string) {
 }
 
 // hasPartialCommitAmongFailingNodes reports whether a commit reached only a minority, and nodes
-// failed before another replica could verify that.
+// or the network failed before another replica could verify that. A tick that has waited for a run
+// commits long after it was due, so the time counts from the commit.
 func (c *checker) hasPartialCommitAmongFailingNodes(h *tickLog) bool {
 	for m, at := range h.commitTimes {
-		if !h.onMajority(m, len(c.nodes)) && during(c.nodeFaults, at, at.Add(grace)) {
+		failing := during(c.nodeFaults, at, at.Add(grace)) || c.inOutage(at, at.Add(grace))
+		if failing && !h.onMajority(m, len(c.nodes)) {
 			return true
 		}
 	}
