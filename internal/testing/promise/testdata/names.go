@@ -1,6 +1,6 @@
 package main
 
-// All that v0.6.0 exported, with the types it had.
+// All that v0.7.0 exported, with the types it had.
 
 import (
 	context "context"
@@ -14,6 +14,7 @@ import (
 	redlock_redsyncpool "github.com/quorumlock/quorumlock/redlock/redsyncpool"
 	schedule "github.com/quorumlock/quorumlock/schedule"
 	schedule_checkpointtest "github.com/quorumlock/quorumlock/schedule/checkpointtest"
+	schedule_cli "github.com/quorumlock/quorumlock/schedule/cli"
 	schedule_otelquorumlock "github.com/quorumlock/quorumlock/schedule/otelquorumlock"
 	schedule_pgxcheckpoint "github.com/quorumlock/quorumlock/schedule/pgxcheckpoint"
 	schedule_sqlcheckpoint "github.com/quorumlock/quorumlock/schedule/sqlcheckpoint"
@@ -280,6 +281,7 @@ var _ func(d time.Duration) schedule.JobOption = schedule.WithTimeout
 var _ func(zone *time.Location) schedule.JobOption = schedule.WithZone
 var _ func() *schedule_checkpointtest.Store = schedule_checkpointtest.New
 var _ func(ctx context.Context, effect func()) error = schedule_checkpointtest.OnCommit
+var _ func() = schedule_cli.Main
 var _ func(opts ...schedule_otelquorumlock.Option) (*schedule_otelquorumlock.Telemetry, error) = schedule_otelquorumlock.New
 var _ func(logger *log_slog.Logger) schedule_otelquorumlock.Option = schedule_otelquorumlock.WithLogger
 var _ func(provider go_opentelemetry_io_otel_metric.MeterProvider) schedule_otelquorumlock.Option = schedule_otelquorumlock.WithMeterProvider
