@@ -74,6 +74,8 @@
 //     dataset appears complete.
 //   - guard: the clock must run until 11 to show that a quarantine of MaxTTL plus the lag is safe
 //     for a pair of servers. Within a bound of 9, client B cannot get a grant.
+//   - replicas: when the number of servers falls, the ticks of the pause must not be caught up. The
+//     address may have led to a promoted server for a while, and then have been rolled back.
 //   - fencing: a raise uses the largest reply. The token is a number that a majority returned or
 //     was raised to. A repair is an acquire that proposes the token. The floor is exactly MaxTTL
 //     after the start of a dataset.

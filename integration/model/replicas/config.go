@@ -26,12 +26,12 @@ type Rules struct {
 	// OnlyPairs: a promoted replica suffices on its own only if the node had two servers. Without
 	// this rule, every promoted replica assumes that the old primary is gone.
 	OnlyPairs bool
-	// NeverFewer: the stored number of servers never decreases automatically. Without this rule, it
+	// NeverFewer: the stored number of servers falls only by the rules below. Otherwise it
 	// drops by one when a server is missing and more than half are connected.
 	NeverFewer bool
 
 	// In a Redis Cluster a primary does lower the stored number, to that of its connected servers.
-	// The remaining rules say when.
+	// The next three rules say when.
 
 	// AllListedConnected: it has as many connected replicas as its CLUSTER NODES lists.
 	AllListedConnected bool
@@ -40,6 +40,24 @@ type Rules struct {
 	// NoSlotlessPrimary: the stored number is its own, or its CLUSTER NODES lists no primary
 	// without slots. That is how a replaced primary appears until it steps down.
 	NoSlotlessPrimary bool
+
+	// Behind a plain address, a primary without its majority lowers the number too, after clients
+	// have checked it for a while.
+
+	// NewConnection: a check counts only if the address leads to the primary.
+	NewConnection bool
+	// NoSilentReplica: a check counts only if the primary lists no silent replica.
+	NoSilentReplica bool
+	// NoGap: the checks continue from the last majority without a long gap.
+	NoGap bool
+	// PromotedNeedsHalf: a promoted server that never had a majority needs half of the servers.
+	PromotedNeedsHalf bool
+	// WaitForAddress: the checks last for longer than an address takes to move.
+	WaitForAddress bool
+	// QuarantineBeforeRecount: a check after that time starts a quarantine.
+	QuarantineBeforeRecount bool
+	// DoubtsThePause: the ticks that were due meanwhile are not caught up.
+	DoubtsThePause bool
 }
 
 // Need is a condition under which a primary may vote for the node.
@@ -57,7 +75,9 @@ const (
 func Sound() Rules {
 	return Rules{ExtendChecksNeed: true, AdmitChecksNeed: true, WaitForLag: true,
 		ExtendChecksQuarantine: true, OnlyPairs: true, NeverFewer: true,
-		AllListedConnected: true, NotAfterPromotion: true, NoSlotlessPrimary: true}
+		AllListedConnected: true, NotAfterPromotion: true, NoSlotlessPrimary: true,
+		NewConnection: true, NoSilentReplica: true, NoGap: true, PromotedNeedsHalf: true,
+		WaitForAddress: true, QuarantineBeforeRecount: true, DoubtsThePause: true}
 }
 
 // Config describes one check: the rules, and the bounds within which all runs are explored.
@@ -79,6 +99,15 @@ type Config struct {
 	// ForgetsPrimary and ForgetsReplica allow CLUSTER FORGET of a server that is still running: of
 	// a replaced primary at its successor, and of a replica at its primary.
 	ForgetsPrimary, ForgetsReplica bool
+
+	// Address puts the node behind a plain address. Time then has no limit, so leave LastTime 0.
+	Address Address
+	// MinReplicas sets min-replicas-to-write to half of the replicas.
+	MinReplicas bool
+	// Silent lets replicas leave only in a partition, which closes no connection.
+	Silent bool
+	// TickInPause adds a tick that is due while the first primary lacks its majority.
+	TickInPause bool
 }
 
 // Check explores the model within the bounds of c and up to limit states.

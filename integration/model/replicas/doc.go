@@ -8,4 +8,8 @@
 //
 // In a Redis Cluster the servers are one shard, and the primary may lower the node's number of
 // servers by what its CLUSTER NODES lists. A move of the slot to another shard is not modeled.
+//
+// Behind a plain address the number falls once the majority has been gone for long enough. Each of
+// these keeps that safe: min-replicas-to-write, an old primary that stops before its address moves,
+// an address that moves promptly, or a partition that closes no connection.
 package replicas

@@ -8,6 +8,10 @@ type State struct {
 	epoch   uint8    // promotions so far
 
 	promotions, restarts, absences, removals uint8 // the remaining fault budget
+
+	// Only behind a plain address.
+	route     route
+	pauseTick pauseTick
 }
 
 // server is one process and its data.
@@ -25,7 +29,12 @@ type server struct {
 	owner uint8 // of the lock, and when the key expires
 	until uint8
 
-	view view // only in a cluster
+	view view // its lists are only for a cluster
+
+	// Only behind a plain address.
+	watch      watch
+	silentFor  uint8 // how much longer it lists a silent replica
+	mayCatchUp bool  // by its records, the pauseTick is due and has not run
 }
 
 type model struct{ Config }
@@ -51,6 +60,9 @@ func (m *model) Initial() []State {
 
 // Settle expires keys and locks, and clears the records of replicas that left long ago.
 func (m *model) Settle(s *State) {
+	if m.Silent {
+		s.listSilent()
+	}
 	for i := range s.servers {
 		v := &s.servers[i]
 		if s.now >= v.until {
@@ -70,10 +82,13 @@ func (m *model) Settle(s *State) {
 // Sort does nothing.
 func (m *model) Sort(*State) {}
 
-// Violation reports two holders.
+// Violation reports two holders of the lock, or two runs of a tick.
 func (m *model) Violation(s State) string {
 	if s.holds[1] != 0 && s.holds[2] != 0 {
 		return "two holders"
+	}
+	if s.pauseTick.runs > 1 {
+		return "two runs"
 	}
 	return ""
 }

@@ -11,10 +11,17 @@ func (m *model) Next(s State, steps *search.Steps[State]) {
 		t.now++
 		steps.Add(t, "time %d", t.now)
 	}
+	if m.Address != NoAddress {
+		t := s
+		m.age(&t)
+		steps.Add(t, "time passes")
+	}
 	for i := range m.Servers {
-		if s.isPrimary(i) {
+		if s.isPrimary(i) && m.hasClients(&s, i) {
 			m.admit(s, i, steps)
 			m.serve(s, i, steps)
+		}
+		if s.isPrimary(i) {
 			m.restart(s, i, steps)
 		} else {
 			m.replicate(s, i, steps)
@@ -23,6 +30,9 @@ func (m *model) Next(s State, steps *search.Steps[State]) {
 		m.follow(s, i, steps)
 		if m.Cluster {
 			m.clusterSteps(s, i, steps)
+		}
+		if m.Address != NoAddress && s.isPrimary(i) {
+			m.addressSteps(s, i, steps)
 		}
 	}
 }
@@ -70,8 +80,8 @@ func (m *model) restart(s State, i int, steps *search.Steps[State]) {
 	v := &s.servers[i]
 	v.admitted, v.since, v.soleCopy = false, 0, v.size == 0
 	s.clearFormerReplicas(i)
-	if m.Cluster {
-		v.view.countedFor = unknown
+	if m.Cluster || m.Address != NoAddress {
+		v.view.countedFor, v.watch = unknown, watch{}
 	}
 	steps.Fault(s, "server %d RESTARTS with its data", i+1)
 }
@@ -112,6 +122,9 @@ func (m *model) promote(s State, i int, steps *search.Steps[State]) {
 	}
 	s.clearFormerReplicas(i)
 	m.listReplaced(&s, i)
+	if m.Address != NoAddress {
+		w.view.countedFor = predecessor
+	}
 	steps.Fault(s, "server %d is PROMOTED", i+1)
 }
 
