@@ -32,11 +32,10 @@ type Closing struct {
 func (e *Engine) CloseTicks(
 	ctx context.Context, c Closing, voters vote.Set,
 ) (closed bool, err error) {
-	r := &round{engine: e, kind: commitKind}
-	if err := r.run(ctx, c.command(e.commands), voters, 0, e.NodeTimeout()); err != nil {
+	tally, _, err := e.runCommit(ctx, c.command(e.commands), voters, e.Validity(c.TTL, c.Started))
+	if err != nil {
 		return false, err
 	}
-	tally, _ := r.result()
 	return tally.Ours >= e.Quorum() && e.Validity(c.TTL, c.Started) > 0, nil
 }
 

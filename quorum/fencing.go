@@ -33,6 +33,9 @@ func (a *attempt) finish(ctx context.Context) Outcome {
 	a.finished = true
 	out := a.outcome(vote.Won, nil)
 	out.Fencing, out.Hold, out.Voters = fencing, a.hold, a.hold.voters
+	for i, cast := range a.votes {
+		a.repairIfRefused(i, cast)
+	}
 	return out
 }
 

@@ -11,7 +11,7 @@ import (
 // A minorityWait keeps a silent minority from delaying an attempt that the votes of a majority have
 // not decided. It limits nothing until begin has seen such a majority.
 type minorityWait struct {
-	begun     bool
+	began     time.Time        // zero until then
 	over      <-chan time.Time // fires when the pending nodes count as failed
 	splitEnds time.Time        // see endsSplit; zero: never
 }
@@ -21,14 +21,16 @@ func (w *minorityWait) begin(a *attempt) {
 	a.hold.mu.Lock()
 	pending, ok := a.pendingMinority()
 	a.hold.mu.Unlock()
-	if w.begun || !ok {
+	if !w.began.IsZero() || !ok {
 		return
 	}
-	w.begun = true
+	w.began = time.Now()
 	e := a.engine()
 	took := e.settings.Clock.Now().Mono - a.started.Mono
 	patience, limited := e.group.Patience(took)
-	wait, _ := e.group.MinorityWait(pending, took)
+	// A node that was too slow last time gets no wait. If it has recovered, its vote still counts.
+	awaited := pending &^ e.group.SlowerThan(patience, pending)
+	wait, _ := e.group.MinorityWait(awaited, took)
 	if a.tick != nil { // a tick with little time left needs half of it for the next rounds
 		if half := max((a.giveUpAt-e.group.Timestamp(time.Now()))/2, took); half < wait {
 			wait, limited = half, true
@@ -37,6 +39,14 @@ func (w *minorityWait) begin(a *attempt) {
 	if limited {
 		w.over, w.splitEnds = time.After(clock.TimerDelay(wait)), time.Now().Add(2*patience)
 	}
+}
+
+// elapsed returns the time since the wait began, or 0.
+func (w *minorityWait) elapsed() time.Duration {
+	if w.began.IsZero() {
+		return 0
+	}
+	return time.Since(w.began)
 }
 
 // endsSplit reports whether a leading contender should stop asking. A contender would have yielded
@@ -51,14 +61,14 @@ func (w *minorityWait) endsSplit(a *attempt) bool {
 }
 
 // pendingMinority returns the nodes that have yet to answer. ok is false until a majority has
-// voted. a.hold.mu must be held.
+// voted, or will vote once the tick is due. a.hold.mu must be held.
 func (a *attempt) pendingMinority() (pending vote.Set, ok bool) {
 	voted := 0
 	for i, v := range a.votes {
-		switch v.Kind {
-		case vote.Pending:
+		switch {
+		case v.Kind == vote.Pending:
 			pending |= 1 << i
-		case vote.Granted, vote.Refused:
+		case v.Kind != vote.Failed, a.ballots[i].err == errEarly:
 			voted++
 		}
 	}

@@ -74,6 +74,7 @@ func (h *Hold) withdrawUnderLoad() {
 // abandon releases the keys of an attempt whose lock will not be used any further. Until the
 // timestamp notBefore, which may be 0, the release is sent only along with other requests.
 func (h *Hold) abandon(notBefore time.Duration) {
+	h.stopRepairs()
 	h.freed.Store(true)
 	keys := h.keys(h.Touched())
 	if keys.Nodes == 0 {

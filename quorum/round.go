@@ -108,16 +108,24 @@ func (r *round) sendLazily(
 	}
 }
 
+// start sends the command, and returns a channel that is closed when the outcome is decided.
+func (r *round) start(
+	ctx context.Context, command *redisnode.Command, asked, unknown vote.Set, timeout time.Duration,
+) <-chan struct{} {
+	decided := make(chan struct{})
+	r.caller, r.decided = ctx, func(*round) { close(decided) }
+	r.send(command, asked, unknown, timeout)
+	return decided
+}
+
 // run sends the command and blocks until the outcome is decided, for at most the timeout. It
 // returns an error if ctx ends or the engine is stopped first. Later answers are still counted.
 func (r *round) run(
 	ctx context.Context, command *redisnode.Command, asked, unknown vote.Set, timeout time.Duration,
 ) error {
-	done := make(chan struct{})
-	r.caller, r.decided = ctx, func(*round) { close(done) }
-	r.send(command, asked, unknown, timeout)
+	decided := r.start(ctx, command, asked, unknown, timeout)
 	select {
-	case <-done:
+	case <-decided:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

@@ -12,10 +12,9 @@ import (
 
 // await blocks until the outcome is certain. If the votes are split, the leading contender asks
 // again, and the others give up.
-func (a *attempt) await(ctx context.Context) (vote.Verdict, error) {
+func (a *attempt) await(ctx context.Context, minority *minorityWait) (vote.Verdict, error) {
 	var timer *time.Timer
 	var retry <-chan time.Time // fires when nodes that have not granted are asked again
-	var minority minorityWait
 	wait, awaitingProbe := time.Millisecond, false
 	for {
 		select {

@@ -5,10 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum/internal/command"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -132,48 +130,6 @@ func (a *attempt) reads() (reads []vote.Read, early time.Duration) {
 	}
 	slices.Sort(waits)
 	return reads, waits[missing-1]
-}
-
-// A Commit describes the tick record that CommitTick writes.
-type Commit struct {
-	Name      string // of the claim lock
-	Token     string // owner token of the claim
-	Tick      int64  // the scheduled time, in ms
-	Fencing   uint64 // of the claim
-	State     string // see commit.lua
-	Grace     time.Duration
-	Retention time.Duration // of the job's tick records
-	From      int64         // in ms; later ticks without a record count as skipped
-	// Deadline is set only if the commit serves a request. A node refuses the commit once its clock
-	// has passed this time, in ms. Until then the commit replaces an earlier run's result.
-	Deadline int64
-
-	Started clock.Reading // of the claim, whose validity counts from here
-	TTL     time.Duration // of the claim
-}
-
-// CommitTick writes a tick record on the nodes where the claim lock is still ours. It blocks until
-// the outcome is decided, for at most NodeTimeout, or until ctx ends.
-//
-// If a majority of all nodes has the record, committed is true and the tick may run. Otherwise the
-// tick must not run, even if only the replies were lost. The caller then remembers that the claim
-// with this owner token did not start the tick.
-//
-// Answers count only while the claim is valid. After that, another replica may have claimed the
-// tick, read the nodes and written its own record (see the model "tick/late grants").
-func (e *Engine) CommitTick(
-	ctx context.Context, c Commit, voters vote.Set,
-) (committed bool, errs []NodeErr, err error) {
-	r := &round{engine: e, kind: commitKind}
-	commit := e.commands.Commit(c.Name, c.Token, c.Fencing, command.CommitParams{
-		Tick: c.Tick, From: c.From, State: c.State, Grace: c.Grace, Retention: c.Retention,
-		Deadline: c.Deadline})
-	if err := r.run(ctx, commit, voters, 0, e.NodeTimeout()); err != nil {
-		return false, nil, err
-	}
-	tally, errs := r.result()
-	valid := e.Validity(c.TTL, c.Started) > 0
-	return tally.Ours >= e.Quorum() && valid, errs, nil
 }
 
 // A Confirmation is the result of ConfirmLease.

@@ -252,11 +252,13 @@ type rtt struct {
 	min, prevMin time.Duration // the shortest round trip of this window and of the previous one
 	elapsed      time.Duration // the sum of the round trips in this window
 	mean         time.Duration // moving average
+	last         time.Duration
 }
 
 // add records one round trip.
 func (r *rtt) add(trip time.Duration) {
 	trip = max(trip, time.Microsecond)
+	r.last = trip
 	if r.min == 0 || trip < r.min {
 		r.min = trip
 	}

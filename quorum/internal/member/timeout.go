@@ -33,6 +33,22 @@ func (g *Group) MinorityWait(
 	return 0, limited
 }
 
+// SlowerThan returns those of the nodes whose last batch took longer than limit.
+func (g *Group) SlowerThan(limit time.Duration, nodes vote.Set) (slow vote.Set) {
+	for i, m := range g.members {
+		if nodes.Has(i) && m.lastRoundTrip() > limit {
+			slow |= 1 << i
+		}
+	}
+	return slow
+}
+
+func (m *member) lastRoundTrip() time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.sender.rtt.last
+}
+
 // silentFor returns the age of the oldest batch in flight, or 0.
 func (m *member) silentFor() time.Duration {
 	m.mu.Lock()

@@ -1,0 +1,91 @@
+package quorum
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum/internal/command"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// A Commit describes the tick record that CommitTick writes.
+type Commit struct {
+	Name      string // of the claim lock
+	Token     string // owner token of the claim
+	Tick      int64  // the scheduled time, in ms
+	Fencing   uint64 // of the claim
+	State     string // see commit.lua
+	Grace     time.Duration
+	Retention time.Duration // of the job's tick records
+	From      int64         // in ms; later ticks without a record count as skipped
+	// Deadline is set only if the commit serves a request. A node refuses the commit once its clock
+	// has passed this time, in ms. Until then the commit replaces an earlier run's result.
+	Deadline int64
+
+	Started clock.Reading // of the claim, whose validity counts from here
+	TTL     time.Duration // of the claim
+}
+
+// CommitTick writes a tick record on the nodes where the claim lock is still ours. It blocks until
+// the outcome is decided, for at most NodeTimeout, or until ctx ends.
+//
+// If a majority of all nodes has the record, committed is true and the tick may run. Otherwise the
+// tick must not run, even if only the replies were lost. The caller then remembers that the claim
+// with this owner token did not start the tick.
+//
+// Answers count only while the claim is valid. After that, another replica may have claimed the
+// tick, read the nodes and written its own record (see the model "tick/late grants").
+func (e *Engine) CommitTick(
+	ctx context.Context, c Commit, voters vote.Set,
+) (committed bool, errs []NodeErr, err error) {
+	commit := e.commands.Commit(c.Name, c.Token, c.Fencing, command.CommitParams{
+		Tick: c.Tick, From: c.From, State: c.State, Grace: c.Grace, Retention: c.Retention,
+		Deadline: c.Deadline})
+	tally, errs, err := e.runCommit(ctx, commit, voters, e.Validity(c.TTL, c.Started))
+	if err != nil {
+		return false, nil, err
+	}
+	valid := e.Validity(c.TTL, c.Started) > 0
+	return tally.Ours >= e.Quorum() && valid, errs, nil
+}
+
+// runCommit sends a commit whose claim is valid for the given time, and blocks like round.run.
+//
+// Later answers do not count. So if only some of the voters are silent, they fail then, and a new
+// claim can go on without them. If all are silent, a new claim would be no quicker, and the wait
+// shows how slow the nodes have become.
+func (e *Engine) runCommit(
+	ctx context.Context, commit *redisnode.Command, voters vote.Set, validity time.Duration,
+) (vote.Tally, []NodeErr, error) {
+	r := &round{engine: e, kind: commitKind}
+	decided := r.start(ctx, commit, voters, 0, e.NodeTimeout())
+	expired := time.NewTimer(clock.TimerDelay(validity))
+	defer expired.Stop()
+	for {
+		select {
+		case <-decided:
+			tally, errs := r.result()
+			return tally, errs, nil
+		case <-expired.C:
+			if silent := r.unanswered(); silent != voters && silent != 0 {
+				return vote.Tally{}, e.timeoutErrs(silent), nil
+			}
+		case <-ctx.Done():
+			return vote.Tally{}, nil, ctx.Err()
+		case <-e.stopped:
+			return vote.Tally{}, nil, ErrStopped
+		}
+	}
+}
+
+// timeoutErrs returns the errors of nodes that have not answered in time.
+func (e *Engine) timeoutErrs(nodes vote.Set) (errs []NodeErr) {
+	for i := range e.nodes {
+		if nodes.Has(i) {
+			errs = append(errs, NodeErr{Node: i, Err: e.group.TimeoutErr(i)})
+		}
+	}
+	return errs
+}

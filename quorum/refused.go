@@ -1,0 +1,35 @@
+package quorum
+
+import (
+	"time"
+
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// The winner of a race often has a bare majority, because the losers had the other nodes. If one of
+// its nodes then restarted, the first renewal would find the lock lost. So the winner repairs the
+// nodes that refused it, as soon as the losers have released them.
+
+// firstRepairDelay spares a briefly held lock that repair.
+const firstRepairDelay = 5 * time.Millisecond
+
+// repairIfRefused schedules the repair of a node, if it has refused the lock that the attempt has
+// won. The claim of a tick is too short to need that.
+func (a *attempt) repairIfRefused(node int, cast vote.Vote) {
+	if cast.Kind == vote.Refused && a.tick == nil {
+		a.repairAfter(firstRepairDelay, node, a.hold.TTL())
+	}
+}
+
+// repairAfter repairs a node at doubling intervals, until it grants the lock or the lock is
+// released. It stops when a third of the TTL has passed, because renewals take over then.
+func (a *attempt) repairAfter(delay time.Duration, node int, ttl time.Duration) {
+	time.AfterFunc(delay, func() {
+		age := a.engine().settings.Clock.Now().Since(a.started)
+		if age >= ttl/3 || a.hold.freed.Load() || a.hold.Voters().Has(node) {
+			return
+		}
+		a.hold.Repair(1<<node, ttl-age, a.proposed) // the key expires with the others
+		a.repairAfter(2*delay, node, ttl)
+	})
+}
