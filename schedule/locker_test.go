@@ -489,3 +489,24 @@ func TestLockerWarnsOfAClockThatIsAhead(t *testing.T) {
 		}
 	})
 }
+
+func TestStoppingLockerRunsTheTickThatItIsCommitting(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		const trip = 20 * time.Millisecond
+		for _, n := range f.nodes.Nodes() {
+			n.Delay(trip)
+		}
+		log, p := new(logBuffer), f.lockerReplica("a")
+		p.locker.tickLog = ticklog.New(slog.New(slog.NewTextHandler(log, nil)))
+		p.job("job", everyMinute(), time.Minute, 0)
+		p.bind()
+		p.Start()
+		f.sleepUntil(2*time.Minute + trip + trip/4)
+		p.stop()
+		f.wantRunsAfter(time.Minute, 2*time.Minute)
+		const want = `canceled context" job=job at=2000-01-01T00:02:00`
+		if got := log.lines(want); len(got) != 1 {
+			f.Errorf("got the warnings %q, want one with %s", log.lines("WARN"), want)
+		}
+	})
+}

@@ -22,11 +22,21 @@ const (
 	maxClaims     = quorum.MaxBatch
 )
 
+// A Window limits the concurrent claims of a Scheduler or Locker, and knows how long they take.
+type Window struct {
+	*window.Window
+	lastRound atomic.Int64 // of any job, so that one job finds slow nodes for all
+}
+
+// round returns how long a majority took to answer the latest claim.
+func (w *Window) round() time.Duration { return time.Duration(w.lastRound.Load()) }
+
 // NewWindow returns the limit on concurrent claims that all Claimers of a Scheduler or Locker
 // share. It stops growing long before claims time out, because a longer queue at the nodes would
 // make a frequent job miss its tick.
-func NewWindow(nodeTimeout time.Duration) *window.Window {
-	return window.New(initialClaims, maxClaims, min(nodeTimeout, redlock.DefaultNodeTimeout)/8)
+func NewWindow(nodeTimeout time.Duration) *Window {
+	slack := min(nodeTimeout, redlock.DefaultNodeTimeout) / 8
+	return &Window{Window: window.New(initialClaims, maxClaims, slack)}
 }
 
 // queueDelay returns how far a claim moves back in the Window's queue. The delay is random, so

@@ -55,15 +55,22 @@ func baseTTL(grace time.Duration) time.Duration {
 // claimTTL returns the TTL of the next claim lock: base, or more if the nodes are slow. It is at
 // most 4 x NodeTimeout, and therefore within MaxTTL.
 func (c *Claimer) claimTTL(base time.Duration) time.Duration {
-	return min(max(base, roundsPerTTL*c.pace.round()), 4*c.Access.NodeTimeout)
+	round := max(c.pace.round(), c.Window.round())
+	return min(max(base, roundsPerTTL*round), 4*c.Access.NodeTimeout)
 }
 
 // acquire tries once to acquire the claim lock, and records how long a majority took to decide.
 func (c *Claimer) acquire(ctx context.Context, request quorum.Claim) quorum.Outcome {
 	sentAt := time.Now()
 	out := c.Access.Engine.Acquire(ctx, request)
-	if out.Verdict == vote.Won || out.Verdict == vote.Held || out.RaiseFailed {
-		c.pace.record(time.Since(sentAt))
+	took := time.Since(sentAt)
+	round := took - out.Waited
+	decided := out.Verdict == vote.Won || out.Verdict == vote.Held || out.RaiseFailed
+	if decided || out.Verdict == vote.Split {
+		c.Window.lastRound.Store(int64(round))
+	}
+	if decided { // only a claim's first round waits for other nodes, so half of the TTL is enough
+		c.pace.record(max(round, 2*took/roundsPerTTL))
 	}
 	return out
 }

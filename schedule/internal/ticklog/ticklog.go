@@ -96,6 +96,14 @@ func (l *Log) BeforeStart(job string, at time.Time, err error) {
 	l.Debug("schedule: tick not run before new nodes vote", job, at, err)
 }
 
+// StartsCanceled logs a tick whose task gets a context that has already ended. Each tick has its own
+// line, because it is recorded as run, and no report names it.
+func (l *Log) StartsCanceled(job string, at time.Time) {
+	l.logger.Warn("schedule: task starts with a canceled context", jobAttr(job), "at", at.UTC(),
+		"advice", "gocron was stopped or the job was changed while this replica took the tick:"+
+			" if the task obeys its context, check whether its work was done")
+}
+
 // Failed is like NotRun, but always logs a warning.
 func (l *Log) Failed(job string, at time.Time, err error) { l.failed.add(job, at, at, 1, err) }
 

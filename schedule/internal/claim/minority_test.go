@@ -1,0 +1,182 @@
+package claim
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// A network has three nodes, whose clocks and distances can differ.
+type network struct {
+	*testing.T
+	nodes []*fakenode.Node
+}
+
+func withNetwork(t *testing.T, test func(n *network)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		test(&network{t, []*fakenode.Node{fakenode.New("a:1"), fakenode.New("b:1"), fakenode.New("c:1")}})
+	})
+}
+
+// replica returns a connected replica with the given round trip to each node.
+func (n *network) replica(trips ...time.Duration) *Claimer {
+	var links []redisnode.Node
+	for i, node := range n.nodes {
+		link := node.Link()
+		link.Faults().DelayRequests(fakenode.Fixed(trips[i] / 2))
+		link.Faults().DelayReplies(fakenode.Fixed(trips[i] / 2))
+		links = append(links, link)
+	}
+	client := clientOn(n.T, redlock.Config{}, links...)
+	n.Cleanup(func() { _ = client.Close() })
+	if _, err := client.Lock(n.Context(), fmt.Sprint(time.Now()), redlock.WithoutRenewal()); err != nil {
+		n.Fatal(err)
+	}
+	time.Sleep(time.Until(time.Now().Add(time.Minute).Round(time.Minute)))
+	return newClaimer(client)
+}
+
+// interruptCommit returns a replica whose next commit, if it claims now, reaches only the first
+// node. The second falls silent, and the third grants the claim too late. It then calls also.
+func (n *network) interruptCommit(also func()) *Claimer {
+	c := n.replica(4*ms, 4*ms, 8*ms)
+	time.AfterFunc(5*ms, func() {
+		n.nodes[1].Faults().Partition(true)
+		also()
+	})
+	return c
+}
+
+func tickOfASecond() Tick { return NewTick(time.Now(), time.Now().Add(time.Second), 0) }
+
+func TestClaimThatIsEarlyOnOneNodeDoesNotWaitForASlowNode(t *testing.T) {
+	withNetwork(t, func(n *network) {
+		n.nodes[0].StepClock(-3 * ms)
+		n.replica(ms, ms, 2*time.Second).mustWin(n.T, tickOfASecond())
+	})
+}
+
+func TestCommitDoesNotWaitForASilentNodeAfterItsClaimHasExpired(t *testing.T) {
+	withNetwork(t, func(n *network) {
+		c := n.interruptCommit(func() {})
+		c.mustWin(n.T, tickOfASecond())
+		if got, want := c.claimTTL(baseTTL(time.Second)), 500*ms; got > want {
+			n.Errorf("the next claim has the TTL %v, want at most %v on a quick majority", got, want)
+		}
+	})
+}
+
+func TestStoppingReplicaFinishesACommitThatOnlyItCanFinish(t *testing.T) {
+	withNetwork(t, func(n *network) {
+		ctx, cancel := context.WithCancel(n.Context())
+		c := n.interruptCommit(cancel)
+		if _, err := c.Claim(ctx, tickAt(time.Now())); err != nil {
+			n.Errorf("got %v, want the tick", err)
+		}
+	})
+}
+
+// The deadline is the time until which the job's row is known to be current.
+func TestStoppingReplicaBeginsNoCommitAfterTheDeadline(t *testing.T) {
+	withNetwork(t, func(n *network) {
+		ctx, cancel := context.WithCancel(n.Context())
+		c := n.interruptCommit(cancel)
+		ctx, stop := context.WithTimeout(ctx, 100*ms)
+		defer stop()
+		_, err := c.Claim(ctx, tickAt(time.Now()))
+		wantError(n.T, err, undecided)
+	})
+}
+
+func TestStoppingReplicaDoesNotWaitForAFailedMajority(t *testing.T) {
+	withNetwork(t, func(n *network) {
+		ctx, cancel := context.WithCancel(n.Context())
+		c := n.interruptCommit(func() {
+			cancel()
+			n.nodes[0].Faults().Down(true)
+			n.nodes[2].Faults().Down(true)
+		})
+		tick := tickAt(time.Now())
+		_, err := c.Claim(ctx, tick)
+		wantError(n.T, err, undecided)
+		if took := time.Since(tick.At); took > 100*ms {
+			n.Errorf("the claim ended after %v, want a few round trips", took)
+		}
+	})
+}
+
+func TestRivalsLeaveTheClaimLockToTheOwnerOfHalfACommit(t *testing.T) {
+	withNetwork(t, func(n *network) {
+		owner, rival := n.replica(ms, ms, ms), n.replica(ms, ms, ms)
+		tick := tickAt(time.Now())
+		out := owner.acquireOnly(n.T, tick)
+		owner.commitOn(n.T, tick, out, 0)
+		out.Free()
+		n.nodes[1].Faults().Down(true)
+		rival.mustLose(n.T, tick, undecided)
+		if got := n.nodes[0].Count("claim"); got > 60 {
+			n.Errorf("got %d claims in 30 s, want about one a second", got)
+		}
+	})
+}
+
+func TestFiveReplicasOnSlowNodesSettleASplitVoteInAFewRounds(t *testing.T) {
+	withNetwork(t, func(n *network) {
+		const trip = 300 * ms
+		var replicas []*Claimer
+		for i := range time.Duration(5) {
+			replicas = append(replicas, n.replica(trip+i*20*ms, trip+(4-i)*20*ms, trip))
+		}
+		n.nodes[2].Faults().Down(true)
+		for i := range 10 {
+			tick, wonAfter := tickAt(time.Now()), time.Hour
+			var claims sync.WaitGroup
+			for _, c := range replicas {
+				c.Job, c.peers = fmt.Sprint("job ", i), peers{}
+				claims.Go(func() {
+					if g, err := c.Claim(n.Context(), tick); err == nil {
+						wonAfter = time.Since(tick.At)
+						_ = g.Lock.Unlock(n.Context())
+					}
+				})
+			}
+			claims.Wait()
+			if i > 0 && wonAfter > 9*trip { // the first tick finds out that the nodes are slow
+				n.Errorf("tick %d was won after %v, want at most %v", i, wonAfter, 9*trip)
+			}
+		}
+	})
+}
+
+func TestOneJobFindsSlowNodesForAll(t *testing.T) {
+	withNetwork(t, func(n *network) {
+		const trip = 600 * ms
+		first := n.replica(trip, trip, trip)
+		first.mustWinNext(n.T)
+		second := &Claimer{Access: first.Access, Job: "second", Now: first.Now, Window: first.Window,
+			Abandoned: first.Abandoned}
+		if took := second.mustWinNext(n.T); took > 3*trip {
+			n.Errorf("the claim took %v, want three round trips", took)
+		}
+	})
+}
+
+func TestOwedClaimIsNotOutdatedByAnotherClaim(t *testing.T) {
+	withFixture(t, func(t *testing.T, f *fixture) {
+		tick := tickAt(time.Now())
+		f.a.acquire(t.Context(), f.a.newRequest(tick.ID(), tick.RecordTTL(), time.Second, time.Time{}))
+		const late = true
+		if _, err := f.b.ClaimOwed(t.Context(), tick, 1, ledger.Runs{}, late); err != nil {
+			t.Errorf("got %v, want the tick once the other claim has expired", err)
+		}
+	})
+}
