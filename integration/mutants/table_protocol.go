@@ -78,7 +78,7 @@ var protocolMutants = []Mutant{
 	{
 		Name:    "Q4 sends no deadline",
 		Rule:    "the engine passes the deadline to the nodes",
-		File:    "quorum/tick.go",
+		File:    "quorum/commit.go",
 		Old:     "Deadline: c.Deadline",
 		New:     "Deadline: 0",
 		Package: "./quorum",

@@ -209,7 +209,7 @@ var quorumMutants = []Mutant{
 	{
 		Name:    "commit on one node",
 		Rule:    "a tick runs only if its record is on a majority",
-		File:    "quorum/tick.go",
+		File:    "quorum/commit.go",
 		Old:     "return tally.Ours >= e.Quorum() && valid, errs, nil",
 		New:     "return tally.Ours > 0 && valid, errs, nil",
 		Package: "./quorum",

@@ -55,6 +55,8 @@ func (r result) feedback() window.Result {
 		return window.Neutral
 	case errors.As(r.err, &round) && quorum.FailedBySilence(round.Errs, round.Nodes):
 		return window.TimedOut
+	case r.unfinished: // it had the claim lock, so no other replica was in its way
+		return window.Neutral
 	}
 	return window.Collided
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -71,6 +72,17 @@ func TestCommitDoesNotWaitForASilentNodeAfterItsClaimHasExpired(t *testing.T) {
 		c.mustWin(n.T, tickOfASecond())
 		if got, want := c.claimTTL(baseTTL(time.Second)), 500*ms; got > want {
 			n.Errorf("the next claim has the TTL %v, want at most %v on a quick majority", got, want)
+		}
+	})
+}
+
+func TestCommitThatANodeInterruptsDoesNotShrinkTheWindow(t *testing.T) {
+	withNetwork(t, func(n *network) {
+		const yield = true
+		c := n.interruptCommit(func() {})
+		r := c.try(n.Context(), tickAt(time.Now()), time.Time{}, yield)
+		if got := r.feedback(); got != window.Neutral {
+			n.Errorf("got the feedback %v for %v, want Neutral", got, r.err)
 		}
 	})
 }
