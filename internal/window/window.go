@@ -24,7 +24,7 @@ import (
 //   - Each success adds one slot, so the window doubles per round trip.
 //   - A timeout halves the window. From then on it grows by only one slot per round trip.
 //   - A success that took much longer than the fastest one adds no slot: it was queued at the
-//     nodes.
+//     nodes. A small window grows anyway, because then the nodes themselves have become slow.
 //   - A collision with a request from another process removes only one slot, because among
 //     thousands of claims a few always collide.
 //   - When no request is in flight or waiting, the window resets to its initial size.
@@ -136,7 +136,7 @@ func (s Slot) Leave(result Result) {
 		if w.minLatency == 0 || took < w.minLatency {
 			w.minLatency = max(took, 1)
 		}
-		if took > 2*w.minLatency+w.slack { // it was queued at the nodes
+		if took > 2*w.minLatency+w.slack && w.size >= w.maxSize/16 { // it was queued at the nodes
 			break
 		}
 		if w.successes++; w.size < w.threshold || w.successes >= w.size {
