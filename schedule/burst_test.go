@@ -3,6 +3,7 @@ package schedule
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -80,6 +81,61 @@ func TestBurstDoesNotStarveFrequentJob(t *testing.T) {
 		}
 		if n := burst.Load(); n != jobs {
 			t.Errorf("%d of %d jobs of the burst ran", n, jobs)
+		}
+	})
+}
+
+func TestLeaderConfirmsABurstInFewRoundTrips(t *testing.T) {
+	t.Parallel()
+	for name, opts := range map[string][]ElectorOption{
+		"default": nil, "takeover": {WithTakeover(30 * time.Second)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				const roundTrip = 30 * time.Millisecond
+				f := newFleet(t, 3)
+				for _, n := range f.nodes.Nodes() {
+					n.Delay(roundTrip)
+				}
+				leader := f.elector("a", 0, opts...)
+				time.Sleep(5 * time.Second)
+				began := time.Now()
+				var jobs sync.WaitGroup
+				for range 50 {
+					jobs.Go(func() {
+						ctx, cancel := context.WithCancel(t.Context()) // gocron has one for each job
+						defer cancel()
+						if err := leader.IsLeader(ctx); err != nil {
+							t.Error(err)
+						}
+					})
+				}
+				jobs.Wait()
+				if took := time.Since(began); took > 2*roundTrip {
+					t.Errorf("the burst took %v, want at most %v", took, 2*roundTrip)
+				}
+			})
+		})
+	}
+}
+
+// The first claims are quick. That must not make all later ones look as if they were queued.
+func TestBurstSurvivesASlowdown(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const jobs = 300
+		node := fakenode.New("node:6379")
+		node.Faults().DelayReplies(fakenode.Fixed(5 * time.Millisecond))
+		var started atomic.Int64
+		startBusyReplica(t, []*fakenode.Node{node}, jobs, func(int) {
+			if started.Add(1) == 1 {
+				node.Faults().DelayReplies(fakenode.Fixed(300 * time.Millisecond))
+			}
+		})
+		time.Sleep(time.Minute + 6*time.Second)
+		if n := started.Load(); n != jobs {
+			t.Errorf("%d of %d jobs started within 20 round trips", n, jobs)
 		}
 	})
 }

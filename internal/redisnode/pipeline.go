@@ -117,12 +117,12 @@ func (w *wireBuffer) add(s *script.Script) *message {
 // pack builds messages from the batch's calls, starting at index from. It stops at the first call
 // whose key an earlier call also uses, and returns that call's index. Such a call must wait until
 // the earlier messages have been answered, including any retries. Calls with different keys may run
-// in any order.
+// in any order, and so may unordered commands.
 func (w *wireBuffer) pack(batch *Batch, from int) int {
 	clear(w.keys)
 	for i := from; i < len(batch.Calls); i++ {
 		c := &batch.Calls[i]
-		if !batch.Distinct {
+		if !batch.Distinct && !c.Command.Unordered {
 			if w.keys[c.Command.Key] {
 				return i
 			}

@@ -122,6 +122,43 @@ func TestCallsAboutOneLockKeepTheirOrder(t *testing.T) {
 	}
 }
 
+// pipelineCounter counts the round trips of a client.
+type pipelineCounter struct {
+	redis.Hook
+	pipelines int
+}
+
+func (c *pipelineCounter) ProcessPipelineHook(
+	next redis.ProcessPipelineHook,
+) redis.ProcessPipelineHook {
+	return func(ctx context.Context, commands []redis.Cmder) error {
+		c.pipelines++
+		return next(ctx, commands)
+	}
+}
+
+func TestUnorderedCallsShareARoundTrip(t *testing.T) {
+	t.Parallel()
+	client := redis.NewClient(&redis.Options{Addr: embedded.ForTest(t, 1)[0].Addr(),
+		ReadTimeout: patience})
+	defer client.Close()
+	counter := &pipelineCounter{Hook: commandLog{}}
+	client.AddHook(counter)
+	node := redisnode.Wrap(client, "node", time.Minute)
+	command := nodetest.Release(nodetest.KeysOf("", "a"), "ql1:me/1", 0)
+	command.Unordered = true
+	for range 2 { // the first batch connects, and loads the script
+		counter.pipelines = 0
+		batch := &redisnode.Batch{Calls: []redisnode.Call{{Command: command}, {Command: command}}}
+		if err := node.Exec(t.Context(), batch); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if counter.pipelines != 1 {
+		t.Errorf("%d round trips, want 1", counter.pipelines)
+	}
+}
+
 // retainingHook retains the commands that it sees, like a hook that logs them later.
 type retainingHook struct {
 	commands []redis.Cmder
