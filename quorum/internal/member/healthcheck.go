@@ -58,7 +58,7 @@ func (g *Group) StartHealthChecks() {
 	}
 	g.hints.share(listeners)
 	if g.HasConnections() { // in-memory nodes have no goroutines to end
-		runtime.AddCleanup(g, func(listeners []redisnode.Listener) {
+		g.cleanup = runtime.AddCleanup(g, func(listeners []redisnode.Listener) {
 			for _, l := range listeners {
 				l.Close()
 			}

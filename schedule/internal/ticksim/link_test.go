@@ -6,10 +6,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/wiring"
 	"github.com/quorumlock/quorumlock/quorum/vote"
+	"github.com/quorumlock/quorumlock/redlock"
 )
+
+// newClient returns a client that behaves as on real servers. The caller must close it.
+func newClient(cfg redlock.Config, links []redisnode.Node, clk clock.Clock) *redlock.Client {
+	return orPanic(redlock.New(wiring.On(cfg, fakenode.Connected(links), clk)))
+}
 
 // A faultyLink connects a process to a node. It inspects what is sent, and can disconnect the
 // process between a won claim and its commit.
