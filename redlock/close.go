@@ -10,8 +10,8 @@ import (
 )
 
 // Close releases the locks that are still held and stops all background work. It blocks for at most
-// 4 x NodeTimeout; use Shutdown if that may be too short. Keys on unreachable nodes expire with
-// their TTL.
+// 4 x NodeTimeout, which by default is the TTL, up to 20 s. Use Shutdown to set another limit. Keys
+// on unreachable nodes expire with their TTL.
 //
 // The contexts of held locks end with the cause ErrClosed, and waiting calls return that error.
 // Your own go-redis clients stay open.
