@@ -212,6 +212,31 @@ func TestTheFirstTryLockAfterAnIdleTimeSucceeds(t *testing.T) {
 	}
 }
 
+// The requests of this lock expire long before NodeTimeout.
+func TestAShortLockOutlastsDroppedConnections(t *testing.T) {
+	t.Parallel()
+	f := onRealNodes(t, 1)
+	gates, addrs := f.gateways(0)
+	c := f.admitted(redlock.Config{Addrs: addrs, TTL: 10 * time.Minute})
+	waitUntil(t, "the client has spare connections", func() bool {
+		var calls sync.WaitGroup
+		for range 16 {
+			calls.Go(func() { c.Nodes(t.Context()) })
+		}
+		calls.Wait()
+		return strings.Count(fmt.Sprint(f.do(upTo(1), "CLIENT", "LIST")), "\n") > 12
+	})
+	const ttl = 8 * time.Second
+	f.must(c.Do(t.Context(), "k", func(ctx context.Context, _ *redlock.Lock) error {
+		gates[0].blackhole()
+		select {
+		case <-ctx.Done():
+		case <-time.After(ttl):
+		}
+		return nil
+	}, redlock.WithTTL(ttl)))
+}
+
 // The waiter must restore both of its subscriptions. On its timer alone, it would ask again only
 // after up to 10 s.
 func TestWaiterResubscribesAfterAGatewayDropsItsConnections(t *testing.T) {

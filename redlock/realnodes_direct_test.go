@@ -133,6 +133,32 @@ func TestRealADirectCallEndsAtOnceOnAFrozenNode(t *testing.T) {
 	}
 }
 
+// Redis keeps its connections logged in when it gets a password, but the client can make no more.
+func TestRealCanceledCallsAfterANewPasswordCostNoLock(t *testing.T) {
+	t.Parallel()
+	f := onRealNodes(t, 1)
+	var log logBuffer
+	c := f.lone(redlock.Config{TTL: 10 * time.Minute, Logger: log.logger()})
+	held := f.mustLock(c, "held")
+	f.do(upTo(1), "CONFIG", "SET", "requirepass", "new")
+	waitUntil(t, "the log warns", func() bool {
+		f.must(f.servers[0].Freeze())
+		for i := range 10 {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+			if i%2 == 0 {
+				_, _ = c.TryLock(ctx, fmt.Sprint(rand.Int()))
+			} else {
+				c.Nodes(ctx)
+			}
+			cancel()
+		}
+		f.must(f.servers[0].Thaw(), held.Extend(t.Context()))
+		return strings.Contains(log.String(), "new connections fail (NOAUTH")
+	})
+	f.mustUnlock(f.mustLock(c, "next"))
+	f.mustUnlock(held)
+}
+
 // A short TTL gives the request an earlier deadline than NodeTimeout.
 func TestRealADirectCallEndsAtItsOwnDeadline(t *testing.T) {
 	t.Parallel()

@@ -2,13 +2,12 @@ package redisnode
 
 import (
 	"context"
-	"net"
 	"sync"
 	"time"
 )
 
 // An Abortable is a context whose call can be ended at once. go-redis does not interrupt a read
-// when a context ends, so Abort also closes the connection of the call. Only an Aborter supports
+// when a context ends, so Abort also interrupts the wire of the call. Only an Aborter supports
 // this, and only if it gets the Abortable itself and not a derived context.
 //
 // The deadline limits reads and writes, but starts no timer. The owner must call Abort by then.
@@ -18,7 +17,7 @@ type Abortable struct {
 
 	mu      sync.Mutex // guards the fields below
 	aborted bool
-	conn    net.Conn // of the call in progress, or nil
+	wire    *wire // of the call in progress, or nil
 }
 
 // NewAbortable returns a context for calls that run one after another.
@@ -36,16 +35,16 @@ func (a *Abortable) Abort() {
 	}
 	a.aborted = true
 	close(a.done)
-	if a.conn != nil {
-		go a.conn.Close() // with TLS, Close writes
+	if a.wire != nil {
+		a.wire.interrupt()
 	}
 }
 
-// use sets the connection that Abort closes. It returns false if Abort has been called.
-func (a *Abortable) use(conn net.Conn) bool {
+// use sets the wire that Abort interrupts. It returns false if Abort has been called.
+func (a *Abortable) use(w *wire) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.conn = conn
+	a.wire = w
 	return !a.aborted
 }
 
@@ -68,24 +67,22 @@ func (a *Abortable) Err() error {
 // Value implements context.Context. An Aborter's connections have no hooks that need values.
 func (a *Abortable) Value(any) any { return nil }
 
-// CanAbort implements Aborter. The connections of a user's client cannot be closed singly.
+// CanAbort implements Aborter. The connections of a user's client cannot be interrupted.
 func (n *RedisNode) CanAbort() bool { return n.pool != nil }
 
-// run calls f on the connection. If aborted is set, the connection must not be reused, and err says
-// nothing about the node.
-func (c *connection) run(
-	ctx context.Context, f func(context.Context, *connection) error,
-) (aborted bool, err error) {
+// run calls f on the connection. If f fails after an abort, the error is context.Canceled.
+func (c *connection) run(ctx context.Context, f func(context.Context, *connection) error) error {
 	a, ok := ctx.(*Abortable)
 	if !ok {
-		return false, f(ctx, c)
+		return f(ctx, c)
 	}
-	err = context.Canceled
-	if a.use(c.netConn) {
+	err := context.Canceled
+	if a.use(c.wire) {
 		err = f(ctx, c)
 	}
-	if aborted = !a.use(nil); aborted && err != nil {
-		err = context.Canceled
+	aborted := !a.use(nil)
+	if aborted && err != nil {
+		return context.Canceled
 	}
-	return aborted, err
+	return err
 }

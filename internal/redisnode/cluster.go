@@ -191,6 +191,21 @@ func (n *ClusterNode) Connecting() error {
 	return nil
 }
 
+// Overdue implements Pooler.
+func (n *ClusterNode) Overdue(sentAt time.Time) {
+	if server := n.router.primary.Load(); server != nil {
+		server.Overdue(sentAt)
+	}
+}
+
+// TakeConnectErr implements Pooler.
+func (n *ClusterNode) TakeConnectErr() error {
+	if server := n.router.primary.Load(); server != nil {
+		return server.TakeConnectErr()
+	}
+	return nil
+}
+
 // Listen opens a subscription that moves with the slot.
 func (n *ClusterNode) Listen(onEvent func(Event)) Listener { return n.router.listen(onEvent) }
 

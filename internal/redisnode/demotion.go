@@ -75,7 +75,7 @@ func (n *RedisNode) leaveDemoted() {
 	switch {
 	case !n.failover.mayReconnect():
 	case n.pool != nil:
-		n.pool.retire()
+		n.pool.demoted()
 	default:
 		go n.closeReplicaConnections()
 	}

@@ -87,7 +87,7 @@ func (d *nodeDialer) optionsFor(
 // node returns a node for the server at addr.
 func (d *nodeDialer) node(name, addr string) *RedisNode {
 	node := &RedisNode{name: name, timeout: d.timeout, connectTimeout: d.connectTimeout}
-	node.pool = newPool(redis.Options{}, d.connectTimeout, func() { node.newConnection.Store(true) })
+	node.pool = newPool(d.timeout, d.connectTimeout, func() { node.newConnection.Store(true) })
 	singleConn := d.optionsFor(node.pool.lifetime, addr, maxElements) // Close ends calls in flight
 	singleConn.PoolSize, singleConn.PipelinePoolSize = 1, -1
 	singleConn.ConnMaxIdleTime = -1 // TCP keep-alives detect dead connections

@@ -3,11 +3,9 @@ package redisnode
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -30,315 +28,302 @@ const (
 	// maxConnectionAge is the age at which connections are replaced. An address can move to a new
 	// server while the old one stays up, and no connection breaks then.
 	maxConnectionAge = time.Minute
-	// renewalRetryDelay is the shortest time between two tries to replace them.
+	// renewalRetryDelay is the time between two tries to replace them.
 	renewalRetryDelay = 10 * time.Second
+	// maxDoubt is how long a connection in doubt may stay silent.
+	maxDoubt = time.Minute
+	// maxIdle is the largest number of idle connections.
+	maxIdle = MaxBatches + MaxProbes
 )
 
-// A pool holds the connections that carry batches to one node.
+// A pool holds the connections that carry batches to one node. It alone decides whether to keep,
+// replace or close one. Callers only report what they have seen, and go-redis cannot close a wire.
 //
-// Connecting can take much longer than a reply: it may involve DNS, TLS, AUTH and a sidecar proxy
-// that must connect too. The pool therefore connects in the background with a separate timeout, and
-// a batch uses a connection that is ready. If go-redis connected on behalf of a batch, the attempt
-// would be canceled at the batch's deadline, and the next batch would start over.
+// An open connection may be the last that this process gets: the server may have a new password or
+// be at maxclients, or DNS may be down. So one that may work goes only when its successor works.
+//
+//  1. A connection is closed at once if it is broken, or leads to a server that has been demoted.
+//  2. A connection is in doubt if its call has left without the reply, canceled or timed out. If
+//     the reply is overdue, so are those that have been idle since the call began, because a gateway
+//     may have dropped them all. They carry no call, and are pinged. Each returns if it answers, and
+//     is closed if a new connection answers first, or after maxDoubt.
+//  3. All connections are replaced after maxConnectionAge, and when the server refuses a probe,
+//     because the address may have moved. If no new connection works, the old ones stay, and the
+//     pool has a warning.
+//  4. Only connections that were used get a successor, and one spare. At most maxIdle are idle.
+//  5. A call that finds no idle connection dials, and takes whichever is ready first. If the dial
+//     fails, the call waits its turn for the connections that exist.
 type pool struct {
-	options   redis.Options // for one connection
-	timeout   time.Duration // for establishing one connection
-	onConnect func()        // called for each new connection
-	idle      chan *connection
-	lifetime  context.Context // ends when the node is closed
-	cancel    context.CancelFunc
+	options      redis.Options   // for one connection
+	timeout      time.Duration   // for establishing one connection
+	replyTimeout time.Duration   // for one call
+	onConnect    func()          // called for each new connection, with mu held
+	lifetime     context.Context // ends when the node is closed, and with it all sockets
+	cancel       context.CancelFunc
 
-	generation atomic.Int64 // connections of earlier generations are not reused
+	warning atomic.Pointer[error] // why new connections fail, until somebody has reported that
 
-	mu           sync.Mutex // guards the fields below
-	open         int
-	dialing      int
-	lastDial     time.Time // when the newest dial started
-	lastRenewal  time.Time // when the newest renewal started
-	missingSince time.Time // when dialing started; zero if a connection exists or none is needed
-	schemeErr    error     // the last dial error, if it suggests a wrong URL scheme
+	mu         sync.Mutex           // guards the fields below
+	open       int                  // idle, in use or in doubt
+	idle       []*connection        // the one that was returned last is at the end
+	doubted    map[*connection]bool // those that have not answered their ping
+	waiting    []chan *connection   // the calls that need a connection, oldest first
+	generation int                  // connections of earlier generations are not reused
+	addedAt    time.Time            // of the newest connection
+	takenAt    time.Time            // when a call last got a connection
+	dials      dialState
+	renewal    renewalState
 }
 
-// A connection is a go-redis client that dials only once. go-redis thus handles connection setup,
-// and checks that the connection is alive before reusing it.
-type connection struct {
-	client    *redis.Client
-	pipe      redis.Pipeliner // of client, for batches
-	netConn   net.Conn        // of client
-	rtt       time.Duration   // round-trip time when the connection was new
-	pooled    bool            // older than the call that has taken it
-	answered  bool            // the node has replied since the connection was taken
-	idleSince time.Time
-	madeAt    time.Time   // zero: it is never renewed
-	warm      atomic.Bool // the node has just replied, so the next use skips the liveness check
-
-	generation int64 // of the pool, when the connection was added
+// renewalState is what a pool knows about replacing its connections.
+type renewalState struct {
+	dueAt    time.Time
+	running  bool
+	failures int  // since the last success
+	warned   bool // about these failures
 }
 
-// errIdleClosed reports that a connection was closed while it was idle. Nothing was sent.
-var errIdleClosed = errors.New("connection closed")
-
-func newPool(options redis.Options, timeout time.Duration, onConnect func()) *pool {
-	p := &pool{options: options, timeout: timeout, onConnect: onConnect,
-		idle: make(chan *connection, MaxBatches+MaxProbes)}
+func newPool(replyTimeout, connectTimeout time.Duration, onConnect func()) *pool {
+	p := &pool{timeout: connectTimeout, replyTimeout: replyTimeout, onConnect: onConnect,
+		doubted: make(map[*connection]bool)}
 	p.lifetime, p.cancel = context.WithCancel(context.Background())
 	return p
 }
 
-// get returns a ready connection, waiting for one until ctx ends. If probing is set, get starts no
-// new dial while a recent dial is still in progress.
-func (p *pool) get(ctx context.Context, probing bool) (*connection, error) {
-	select {
-	case conn := <-p.idle:
-		conn.pooled = true
-		return conn, nil
-	default:
+// add takes in a new connection, which succeeds those in doubt. Called with p.mu held.
+func (p *pool) add(conn *connection) {
+	p.addedAt = time.Now()
+	if p.open == len(p.doubted) {
+		p.restartAge()
 	}
-	requestedAt, failed := time.Now(), make(chan error, 1)
-	p.mu.Lock()
-	if p.dialing < MaxBatches && !(probing && p.dialing > 0 && time.Since(p.lastDial) < ProbeInterval) {
-		p.lastDial = requestedAt
-		if p.dialing++; p.open == 0 && p.missingSince.IsZero() {
-			p.missingSince = p.lastDial
-		}
-		go p.addConnection(failed)
+	for silent := range p.doubted {
+		delete(p.doubted, silent)
+		p.discard(silent)
 	}
-	p.mu.Unlock()
-	select {
-	case conn := <-p.idle:
-		// The connection may have been made for an earlier call, and across a stall of this
-		// process. It may then be closed already, and its round trip includes the stall.
-		conn.pooled = conn.madeAt.Before(requestedAt)
-		rtt := min(conn.rtt, time.Since(requestedAt))
-		if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > rtt {
-			return conn, nil
-		}
-		p.put(conn) // the reply would be late, and a timeout closes the connection
-	case err := <-failed:
-		return nil, err
-	case <-p.lifetime.Done():
-		return nil, redis.ErrClosed
-	case <-ctx.Done():
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return nil, p.stillConnecting(requestedAt)
-}
-
-// stillConnecting returns the error for a dial that is still in progress. p.mu must be held.
-func (p *pool) stillConnecting(since time.Time) error {
-	err := fmt.Errorf("%w: still connecting for %v", ErrTimeout,
-		time.Since(since).Round(time.Millisecond))
-	if p.schemeErr != nil {
-		err = fmt.Errorf("%w; last attempt: %v", err, p.schemeErr)
-	}
-	return err
-}
-
-// connectingError reports how long the pool has been waiting for its first connection. It returns
-// nil if the pool has a connection or needs none.
-func (p *pool) connectingError() error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.missingSince.IsZero() {
-		return nil
-	}
-	return p.stillConnecting(p.missingSince)
-}
-
-// addConnection dials and adds the connection to the pool, or sends the error to failed.
-func (p *pool) addConnection(failed chan<- error) {
-	ctx, cancel := context.WithTimeout(p.lifetime, p.timeout)
-	defer cancel()
-	conn, err := p.connect(ctx)
-	p.mu.Lock()
-	p.dialing--
-	if err == nil {
-		p.open++
-	}
-	p.schemeErr = nil
-	if schemeErr := (*schemeError)(nil); errors.As(err, &schemeErr) {
-		p.schemeErr = schemeErr
-	}
-	if err == nil || p.dialing == 0 {
-		p.missingSince = time.Time{}
-	}
-	p.mu.Unlock()
-	if err != nil {
-		failed <- err
-		return
-	}
+	p.open++
 	p.onConnect()
-	conn.generation = p.generation.Load() // only now, because a caller may be waiting for it
-	p.put(conn)
+	conn.generation = p.generation
+	p.offer(conn)
 }
 
-// connect blocks until the node has answered on a new connection.
-func (p *pool) connect(ctx context.Context) (*connection, error) {
-	conn := new(connection)
-	var dialed atomic.Bool
-	var connectedAt time.Time
-	dialErr := make(chan error, 1)
-	options, dial := p.options, p.options.Dialer
-	options.Dialer = func(_ context.Context, network, addr string) (net.Conn, error) {
-		if dialed.Swap(true) {
-			return failedConn{fmt.Errorf("%w", errIdleClosed)}, nil // go-redis unwraps one layer
-		}
-		netConn, err := dial(ctx, network, addr)
-		conn.netConn = netConn
-		dialErr <- err
-		if s, ok := netConn.(socket); ok {
-			netConn = warmConn{socket: s, owner: conn}
-		}
-		return netConn, err
-	}
-	options.OnConnect = func(context.Context, *redis.Conn) error {
-		connectedAt = time.Now()
-		return nil
-	}
-	conn.client = redis.NewClient(&options)
-	conn.pipe = conn.client.Pipeline()
-	// go-redis honors only the deadline of ctx, which may be far off when the node is closed.
-	defer context.AfterFunc(p.lifetime, func() { conn.client.Close() })()
-	err := conn.client.Ping(ctx).Err()
-	if err != nil && (connectedAt.IsZero() || !IsErrorReply(err)) { // an ACL may forbid PING
-		conn.client.Close()
-		// At the deadline go-redis returns without waiting for the dialer. The dialer also ends
-		// with ctx, and its error is more specific.
-		if dialed.Load() {
-			if schemeErr, ok := errors.AsType[*schemeError](<-dialErr); ok {
-				return nil, schemeErr
-			}
-		}
-		return nil, err
-	}
-	conn.rtt, conn.madeAt = time.Since(connectedAt), connectedAt
-	return conn, nil
-}
-
-// put returns a working connection to the pool.
-func (p *pool) put(conn *connection) {
-	if conn.generation != p.generation.Load() {
-		p.close(conn)
+// offer gives a working connection to the call that has waited longest, or makes it idle. Called
+// with p.mu held.
+func (p *pool) offer(conn *connection) {
+	if conn.generation != p.generation || p.lifetime.Err() != nil || len(p.idle) >= maxIdle {
+		p.discard(conn)
 		return
 	}
 	conn.answered, conn.idleSince = false, time.Now()
-	isOld := !conn.madeAt.IsZero() && conn.idleSince.Sub(conn.madeAt) > maxConnectionAge
-	p.addIdle(conn)
-	if isOld {
-		p.startRenewal()
-	}
-}
-
-// startRenewal calls renew in the background, unless it has done so recently.
-func (p *pool) startRenewal() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if time.Since(p.lastRenewal) >= renewalRetryDelay {
-		p.lastRenewal = time.Now()
-		go p.renew(p.open)
-	}
-}
-
-// renew makes n connections, and then replaces all others at once, so that calls neither wait nor
-// alternate between two servers. If it cannot connect, the old connections stay in use.
-func (p *pool) renew(n int) {
-	ctx, cancel := context.WithTimeout(p.lifetime, p.timeout)
-	defer cancel()
-	made := make(chan *connection, n)
-	var dials sync.WaitGroup
-	for range n {
-		dials.Go(func() {
-			if conn, err := p.connect(ctx); err == nil {
-				made <- conn
-			}
-		})
-	}
-	dials.Wait()
-	close(made)
-	if len(made) == 0 {
+	p.dials.missingSince = time.Time{}
+	if len(p.waiting) == 0 {
+		p.idle = append(p.idle, conn)
 		return
 	}
-	p.mu.Lock()
-	p.open += len(made)
-	p.mu.Unlock()
-	p.retire()
-	p.onConnect()
-	for conn := range made {
-		conn.generation = p.generation.Load()
-		p.put(conn)
-	}
+	p.takenAt = conn.idleSince
+	p.waiting[0] <- conn
+	p.waiting = slices.Delete(p.waiting, 0, 1)
 }
 
-// addIdle adds a connection to the idle list. It then checks whether the node was closed in the
-// meantime, because Close sees only idle connections.
-func (p *pool) addIdle(conn *connection) {
-	select {
-	case p.idle <- conn:
-	default:
-		p.close(conn)
-	}
-	if p.lifetime.Err() != nil {
-		p.closeIdle(time.Now())
-	}
+// discard closes a connection that is neither idle nor in doubt. Called with p.mu held.
+func (p *pool) discard(conn *connection) {
+	p.open--
+	go conn.close() // with TLS, Close writes
 }
 
-// closeIdle closes the connections that have been idle since cutoff or earlier. If the node is
-// closed, it closes all idle connections.
-func (p *pool) closeIdle(cutoff time.Time) {
-	for range len(p.idle) {
-		select {
-		case conn := <-p.idle:
-			if p.lifetime.Err() == nil && conn.idleSince.After(cutoff) {
-				p.addIdle(conn)
-			} else {
-				p.close(conn)
-			}
-		default:
-		}
-	}
-}
-
-// retire closes the idle connections now, and the others when they are returned.
-func (p *pool) retire() {
-	p.generation.Add(1)
-	p.closeIdle(time.Now())
-}
-
-func (p *pool) close(conn *connection) {
-	conn.client.Close()
+// finish takes back the connection of a call that has ended with err.
+func (p *pool) finish(conn *connection, began time.Time, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.open--
-}
-
-// warmPeriod is how long after a reply a connection is assumed to be alive. If it closed within
-// that period, the call fails with a StaleError, just as if it had closed during the call.
-const warmPeriod = 500 * time.Microsecond
-
-// A warmConn skips the system call with which go-redis checks a connection before each use, if the
-// node has just replied on that connection.
-type warmConn struct {
-	socket
-	owner *connection
-}
-
-// A socket is a connection that go-redis can check for liveness. A TLS connection is not a socket.
-type socket interface {
-	net.Conn
-	syscall.Conn
-}
-
-// SyscallConn implements syscall.Conn.
-func (c warmConn) SyscallConn() (syscall.RawConn, error) {
-	raw, err := c.socket.SyscallConn()
-	if err == nil && c.owner.warm.Swap(false) {
-		return skippedCheck{raw}, nil
+	switch {
+	case conn.wire.interrupted.Load(), errors.Is(err, context.Canceled):
+		p.abandon(conn, began)
+	case err == nil, IsErrorReply(err):
+		p.offer(conn)
+		if err != nil || began.After(p.renewal.dueAt) {
+			p.startRenewal()
+		}
+	case isTimeout(err):
+		p.abandon(conn, began)
+		p.doubtIdle(began)
+	default:
+		p.discard(conn)
 	}
-	return raw, err
 }
 
-// skippedCheck is a raw connection on which the liveness check always passes.
-type skippedCheck struct{ syscall.RawConn }
+// isTimeout reports whether err says that a wait has ended before the node answered.
+func isTimeout(err error) bool { return errors.Is(AsTimeout(err), ErrTimeout) }
 
-func (skippedCheck) Read(func(fd uintptr) bool) error { return nil }
+// abandon handles a connection whose call has left without the reply. Called with p.mu held.
+func (p *pool) abandon(conn *connection, began time.Time) {
+	if hasSuccessor := p.addedAt.After(began) && p.open > 1; hasSuccessor {
+		p.discard(conn)
+		return
+	}
+	conn.abandoned = true
+	p.doubt(conn)
+}
+
+// overdue notes that a call that began at the given time should have been answered by now.
+func (p *pool) overdue(began time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.doubtIdle(began)
+}
+
+// doubtIdle doubts the connections that have been idle since cutoff. Called with p.mu held.
+func (p *pool) doubtIdle(cutoff time.Time) {
+	for len(p.idle) > 0 && !p.idle[0].idleSince.After(cutoff) {
+		p.doubt(p.idle[0])
+		p.idle = slices.Delete(p.idle, 0, 1)
+	}
+}
+
+// doubt keeps a connection from calls until it has answered. Called with p.mu held.
+func (p *pool) doubt(conn *connection) {
+	p.doubted[conn] = true
+	go p.verify(conn)
+}
+
+// verify blocks until a connection in doubt has answered or is closed.
+func (p *pool) verify(conn *connection) {
+	err := conn.wire.catchUp(time.Now().Add(maxDoubt))
+	if !p.endDoubt(conn) {
+		return
+	}
+	if err == nil && conn.abandoned {
+		err = conn.restartClient(p.lifetime, p.options)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err != nil {
+		p.discard(conn)
+		return
+	}
+	p.offer(conn)
+}
+
+// endDoubt reports false if a successor has already closed the connection.
+func (p *pool) endDoubt(conn *connection) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	isOpen := p.doubted[conn]
+	delete(p.doubted, conn)
+	return isOpen
+}
+
+// startRenewal calls renew in the background, unless that is running. Called with p.mu held.
+func (p *pool) startRenewal() {
+	if p.renewal.running {
+		return
+	}
+	p.renewal.running = true
+	unused := 0
+	for _, conn := range p.idle {
+		if !conn.used {
+			unused++
+		}
+	}
+	const spare = 1
+	go p.renew(p.open - len(p.doubted) - max(unused-spare, 0))
+}
+
+// renew makes up to n connections, and then replaces all others at once, so that calls neither wait
+// nor alternate between two servers.
+func (p *pool) renew(n int) {
+	successors, err := p.connectSuccessors(n)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.renewal.running = false
+	if err != nil {
+		p.postponeRenewal(err)
+		return
+	}
+	p.retire()
+	p.restartAge()
+	for _, conn := range successors {
+		p.add(conn)
+	}
+}
+
+// errNotServing reports a server that accepts connections but no commands, as while it loads.
+var errNotServing = errors.New("the server refuses PING")
+
+// connectSuccessors returns at least one working connection, and up to n. A server that refuses the
+// first is spared the others.
+func (p *pool) connectSuccessors(n int) ([]*connection, error) {
+	first, err := p.connect(p.lifetime)
+	if err != nil {
+		return nil, err
+	}
+	if first.pingErr != nil && !IsUnsupported(first.pingErr) {
+		first.close()
+		return nil, errNotServing
+	}
+	made := make([]*connection, max(n, 1))
+	made[0] = first
+	var dials sync.WaitGroup
+	for i := 1; i < n; i++ {
+		dials.Go(func() { made[i], _ = p.connect(p.lifetime) }) // calls dial for what is missing
+	}
+	dials.Wait()
+	return slices.DeleteFunc(made, func(conn *connection) bool { return conn == nil }), nil
+}
+
+// restartAge notes that all connections are new. Called with p.mu held.
+func (p *pool) restartAge() {
+	p.renewal = renewalState{dueAt: time.Now().Add(maxConnectionAge), running: p.renewal.running}
+	p.warning.Store(nil)
+}
+
+// postponeRenewal notes a failed renewal, and warns once. A first timeout gets no warning, because
+// this process or the whole server may have stalled. Called with p.mu held.
+func (p *pool) postponeRenewal(err error) {
+	r := &p.renewal
+	r.dueAt = time.Now().Add(renewalRetryDelay)
+	r.failures++
+	if r.warned || err == errNotServing || r.failures == 1 && isTimeout(err) {
+		return
+	}
+	if schemeErr, ok := errors.AsType[*schemeError](err); ok {
+		err = errors.New(schemeErr.symptom) // the scheme has worked, so the advice would mislead
+	}
+	r.warned = true
+	p.warning.Store(&err)
+}
+
+// takeWarning returns why new connections fail, once, and otherwise nil.
+func (p *pool) takeWarning() error {
+	err := p.warning.Load()
+	if err == nil || !p.warning.CompareAndSwap(err, nil) {
+		return nil
+	}
+	return *err
+}
+
+// demoted notes that the server is no longer the primary.
+func (p *pool) demoted() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.retire()
+}
+
+// retire closes the idle connections now, and the others when they return. Called with p.mu held.
+func (p *pool) retire() {
+	p.generation++
+	for _, conn := range p.idle {
+		p.discard(conn)
+	}
+	p.idle = nil
+}
+
+// close closes the idle connections, and ends all calls, dials and pings.
+func (p *pool) close() {
+	p.cancel()
+	p.mu.Lock()
+	idle := p.idle
+	p.idle, p.open = nil, p.open-len(idle)
+	p.mu.Unlock()
+	for _, conn := range idle {
+		conn.close()
+	}
+}

@@ -15,7 +15,7 @@ import (
 
 // hangUp shuts a connection down without closing it, as if the peer had closed it.
 func hangUp(t *testing.T, conn net.Conn) {
-	raw, err := conn.(socket).SyscallConn()
+	raw, err := conn.(syscall.Conn).SyscallConn()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,9 +46,8 @@ func nodeWithClosedConnections(t *testing.T, answered time.Time) *RedisNode {
 			t.Fatal(err)
 		}
 		hangUp(t, last)
+		n.pool.add(conn)
 		conn.idleSince = answered
-		n.pool.open++
-		n.pool.addIdle(conn)
 	}
 	return n
 }

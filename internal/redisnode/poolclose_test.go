@@ -15,8 +15,8 @@ import (
 func TestClosingThePoolEndsAWaitingProbe(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := newPool(redis.Options{}, time.Minute, func() {})
-		p.dialing, p.lastDial = 1, time.Now()
+		p := newPool(time.Minute, time.Minute, func() {})
+		p.dials.running, p.dials.startedAt = 1, time.Now()
 		time.AfterFunc(time.Second, p.cancel)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()

@@ -68,8 +68,8 @@ func (s *sender) needsWorker() bool {
 //
 //   - With no batch in flight, a batch is sent as soon as it is due.
 //   - A distant node gets several batches at once. With many callers, the batches are spaced out.
-//   - One more batch is sent if the newest is unusually slow, so that one lost reply does not delay
-//     everything after it.
+//   - One more batch is sent if the newest is unusually slow or all its requests have expired, so
+//     that one lost reply does not delay everything after it.
 func (s *sender) maySend() bool {
 	n := len(s.batches)
 	switch {
@@ -88,7 +88,7 @@ func (s *sender) maySend() bool {
 		gap = min(gap, s.rtt.spacing())
 	}
 	newest := s.batches[n-1]
-	if time.Since(newest.sentAt) >= gap {
+	if time.Since(newest.sentAt) >= gap || !newest.hasUnanswered() {
 		return true
 	}
 	s.wakeBy(newest.sentAt.Add(gap))
@@ -227,6 +227,7 @@ func (s *sender) deliver(b *sentBatch, err error) bool {
 	case err == nil:
 		s.rtt.add(now.Sub(b.sentAt))
 		m.breaker.ignoreBefore(b.sentAt)
+		m.breaker.stalls.reset()
 	case awaited:
 		s.noticeStall() // the timer may not have fired yet
 		dropped, opened = m.breaker.open(err, b.sentAt)
@@ -240,6 +241,9 @@ func (s *sender) deliver(b *sentBatch, err error) bool {
 	answerAll(dropped, Answer{Err: err, unsent: true})
 	if opened {
 		m.healthChanged(err)
+	}
+	if err == nil {
+		m.warnIfCannotConnect()
 	}
 	return sendNext
 }

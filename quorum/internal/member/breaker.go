@@ -27,7 +27,7 @@ var ErrJoining = errors.New("joining: it is in Config.Joining, so this client do
 // frozen between requests. What was sent before a stall does not open the breaker, and after a
 // stall an open breaker lets requests pass until the node fails again. A late timer shows a stall.
 // Timers are set for the end of a timeout and also for its middle, because a stall may end just in
-// time, and leave no time for the reply.
+// time, and leave no time for the reply. Stalls that keep coming excuse only so much; see stalls.
 //
 // A failure also says nothing once the node has answered a later batch or probe. What was lost in a
 // partition, or with one dead connection, times out when the node may have long been back.
@@ -47,13 +47,14 @@ type breaker struct {
 	thawedAt time.Time // when a stall was noticed; zero if the node has failed since
 
 	countsFrom time.Time // the failure of what was sent earlier is ignored
+	stalls     stalls
 }
 
-// maxTimerDelay is how late a timer may fire in a process that has not stalled.
-const maxTimerDelay = 100 * time.Millisecond
-
-// isOverdue reports whether the process must have stalled, if a timer for due fires only now.
-func isOverdue(due time.Time) bool { return time.Since(due) > maxTimerDelay }
+// excuses reports whether a timer that is so late shows a stall that excuses the node. Called with
+// m.mu held.
+func (b *breaker) excuses(late time.Duration) bool {
+	return b.stalls.excuse(time.Now(), late, b.m.Timeout())
+}
 
 // setTimer schedules the next probe. Called with m.mu held.
 func (b *breaker) setTimer(d time.Duration) {
@@ -68,7 +69,7 @@ func (b *breaker) setTimer(d time.Duration) {
 // isOutdated reports whether the process has stalled since the node last failed. Called with m.mu
 // held.
 func (b *breaker) isOutdated() bool {
-	if b.failure != nil && b.timer != nil && isOverdue(b.dueAt) {
+	if b.failure != nil && b.timer != nil && b.excuses(time.Since(b.dueAt)) {
 		b.thawedAt, b.dueAt = time.Now(), time.Now()
 		b.m.guard.ForgetDataset() // as in repeatHandshake, because requests pass from now on
 	}
@@ -174,6 +175,7 @@ func (b *breaker) probe() {
 		b.failure, b.thawedAt = nil, time.Time{}
 		b.timer.Stop()
 		b.ignoreBefore(sentAt)
+		b.stalls.reset()
 	} else if err != nil && b.failure != nil && (!b.isOutdated() || !sentAt.Before(b.thawedAt)) {
 		b.failure, b.thawedAt = err, time.Time{}
 	}

@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"runtime"
-	"sync/atomic"
 	"time"
 	"weak"
 
@@ -145,16 +144,14 @@ func (h *healthCheck) run() {
 	m.mu.Unlock()
 
 	began, timeout := time.Now(), guard.HandshakeTrips*m.Timeout()
-	stalledHalfway, stalledAtEnd := watchForStall(timeout/2), watchForStall(timeout)
+	lateHalfway, lateAtEnd := watchForStall(timeout/2), watchForStall(timeout)
 	refusal, err := h.check()
-	if halfway, atEnd := stalledHalfway(), stalledAtEnd(); halfway || atEnd {
-		err = nil // the next check follows as usual
-	}
+	late := max(lateHalfway(), lateAtEnd())
 
 	m.mu.Lock()
 	var dropped []*Request
 	opened := false
-	if err != nil {
+	if err != nil && !m.breaker.excuses(late) {
 		dropped, opened = m.breaker.open(err, began)
 	}
 	switch {
@@ -176,19 +173,6 @@ func (h *healthCheck) run() {
 	answerAll(dropped, Answer{Err: err, unsent: true})
 	if opened {
 		m.healthChanged(err)
-	}
-}
-
-// watchForStall returns a function that reports whether the process has stalled across the end of
-// a timeout that starts now. Call it once. A late return alone does not show that, because an
-// application's client may ignore deadlines.
-func watchForStall(timeout time.Duration) (stalled func() bool) {
-	var onTime atomic.Bool
-	due := time.Now().Add(timeout)
-	timer := time.AfterFunc(timeout, func() { onTime.Store(!isOverdue(due)) })
-	return func() bool {
-		timer.Stop()
-		return isOverdue(due) && !onTime.Load()
 	}
 }
 
@@ -215,6 +199,10 @@ func (h *healthCheck) check() (refusal, err error) {
 	}
 	if err == nil {
 		m.guard.UpdateBackoff(refusal)
+		m.warnIfCannotConnect()
+		m.mu.Lock()
+		m.breaker.stalls.reset()
+		m.mu.Unlock()
 	}
 	if err == nil && refusal == nil && m.HasConnections() {
 		refusal = h.tryWriteIfDue(ctx)

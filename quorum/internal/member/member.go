@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -73,6 +74,26 @@ func (m *member) fullHandshake(ctx context.Context) (refusal, err error) {
 func (m *member) healthChanged(err error) {
 	if report := m.settings.OnHealthChange; report != nil {
 		report(m.index, err)
+	}
+}
+
+// warnIfCannotConnect warns if the node, which has just answered, takes no new connections. No
+// mutex may be held.
+func (m *member) warnIfCannotConnect() {
+	node, ok := m.node.(redisnode.Pooler)
+	if !ok || m.settings.Warn == nil {
+		return
+	}
+	if err := node.TakeConnectErr(); err != nil {
+		m.settings.Warn(m.index, fmt.Sprintf("works only while its open connections last, because"+
+			" new connections fail (%v). Check the password in its address, maxclients and DNS", err))
+	}
+}
+
+// reportOverdue reports to the node that a request of b has expired.
+func (m *member) reportOverdue(b *sentBatch) {
+	if node, ok := m.node.(redisnode.Pooler); ok {
+		node.Overdue(b.sentAt)
 	}
 }
 

@@ -255,7 +255,7 @@ func (s *sender) wake() {
 // noticeStall keeps the batches in flight from opening the circuit breaker, if the timer is
 // overdue. Called with m.mu held.
 func (s *sender) noticeStall() {
-	if !s.timerAt.IsZero() && isOverdue(s.timerAt) {
+	if !s.timerAt.IsZero() && s.m.breaker.excuses(time.Since(s.timerAt)) {
 		s.m.breaker.ignoreBefore(time.Now())
 	}
 }
@@ -269,11 +269,15 @@ func (s *sender) expire(now time.Time) (expired expiry, stuck *sentBatch) {
 		if !deadline.After(now) && b.hasUnanswered() {
 			stuck = b
 		}
+		before := len(expired.sent)
 		for _, r := range b.requests {
 			expired.addChain(r)
 			if r.answered {
 				s.enqueueNext(r)
 			}
+		}
+		if len(expired.sent) > before {
+			s.m.reportOverdue(b)
 		}
 		if b.direct != nil && !b.hasUnanswered() {
 			b.direct.Abort()

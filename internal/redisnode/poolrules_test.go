@@ -1,0 +1,162 @@
+package redisnode
+
+import (
+	"context"
+	"errors"
+	"net"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// withoutNewConnections runs test for each way in which only new connections can fail.
+func withoutNewConnections(t *testing.T, connections int, test func(s *pipeServer)) {
+	for name, fault := range map[string]func(*pipeServer){
+		"refused":        func(s *pipeServer) { s.dialErr = syscall.ECONNREFUSED },
+		"timed out":      func(s *pipeServer) { s.dialErr = context.DeadlineExceeded },
+		"first password": func(s *pipeServer) { s.refusal = "NOAUTH Authentication required." },
+		"new password":   func(s *pipeServer) { s.password = "second" },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPipeServer(t, connections, func(s *pipeServer) {
+				s.locked(func() { fault(s) })
+				test(s)
+			})
+		})
+	}
+}
+
+func TestOldConnectionsFollowTheAddress(t *testing.T) {
+	t.Parallel()
+	withPipeServer(t, 3, func(s *pipeServer) {
+		s.node.Fresh()
+		s.locked(func() { s.name, s.refusal = "next", "LOADING the dataset" })
+		s.idle(2 * maxConnectionAge)
+		s.wantServer("old")
+		s.locked(func() { s.refusal = "" })
+		s.idle(2 * renewalRetryDelay)
+		s.wantServer("next")
+		s.wantOpen(3)
+		if !s.node.Fresh() {
+			s.t.Error("the new connections were not reported")
+		}
+	})
+}
+
+func TestConnectionsWithoutSuccessorsStayAndWarnOnce(t *testing.T) {
+	t.Parallel()
+	withoutNewConnections(t, 1, func(s *pipeServer) {
+		for _, want := range []bool{true, false} {
+			s.idle(2 * maxConnectionAge)
+			if err := s.node.TakeConnectErr(); (err != nil) != want {
+				s.t.Errorf("got the warning %v, want one: %v", err, want)
+			}
+		}
+	})
+}
+
+func TestCallsShareTheLastConnection(t *testing.T) {
+	t.Parallel()
+	withoutNewConnections(t, 1, func(s *pipeServer) { s.burst(2 * MaxBatches) })
+}
+
+func TestACallThatLeavesCostsNoConnectionAndLeavesNoReply(t *testing.T) {
+	t.Parallel()
+	withoutNewConnections(t, 1, func(s *pipeServer) {
+		abortedAfter := func(d time.Duration) context.Context {
+			a := NewAbortable(time.Now().Add(pipeTimeout))
+			time.AfterFunc(d, a.Abort)
+			return a
+		}
+		for _, endsAfter := range []func(time.Duration) context.Context{abortedAfter, s.within} {
+			for _, d := range []time.Duration{pipeTrip, pipeTimeout} {
+				s.freeze(d + pipeTimeout/2)
+				began := time.Now()
+				if _, err := s.call(endsAfter(d), "echo", "late"); err == nil || time.Since(began) != d {
+					s.t.Errorf("got %v after %v, want an error after %v", err, time.Since(began), d)
+				}
+				time.Sleep(d)
+				s.wantServer("old")
+			}
+		}
+	})
+}
+
+func TestConnectionsOutlastAStallAndRefusedProbes(t *testing.T) {
+	t.Parallel()
+	withoutNewConnections(t, 3, func(s *pipeServer) {
+		probe := func() {
+			for range 5 {
+				if s.node.Exec(s.within(pipeTimeout), &Batch{}) == nil {
+					s.t.Error("a probe succeeded, want an error")
+				}
+			}
+		}
+		s.freeze(10 * pipeTimeout)
+		probe()
+		time.Sleep(10 * pipeTimeout)
+		s.locked(func() { s.busy = "BUSY running a script" })
+		probe()
+		s.locked(func() { s.busy = "" })
+		s.burst(3)
+		s.wantOpen(3)
+	})
+}
+
+// The engine abandons a request just before its call times out, or long before for a short lock.
+func TestDroppedConnectionsFailOnlyOneCall(t *testing.T) {
+	t.Parallel()
+	const short = 10 * pipeTrip
+	for _, after := range []time.Duration{short, pipeTimeout - short, pipeTimeout + short} {
+		withPipeServer(t, 5, func(s *pipeServer) {
+			s.locked(func() { s.name, s.dropped = "next", s.made })
+			sentAt := time.Now()
+			go s.call(s.within(pipeTimeout), "name")
+			time.Sleep(after)
+			if after == short {
+				s.node.Overdue(sentAt)
+			}
+			s.wantServer("next")
+			time.Sleep(pipeTimeout)
+			s.wantOpen(1)
+		})
+	}
+}
+
+func TestSilentConnectionsDelayNoRefusalAndEnd(t *testing.T) {
+	t.Parallel()
+	withPipeServer(t, 2, func(s *pipeServer) {
+		s.locked(func() { s.dialErr, s.dropped = syscall.ECONNREFUSED, s.made })
+		_, _ = s.call(s.within(pipeTimeout), "name")
+		if _, err := s.call(s.within(pipeTrip), "name"); !errors.Is(err, syscall.ECONNREFUSED) {
+			s.t.Errorf("got %v, want the dial's error", err)
+		}
+		time.Sleep(maxDoubt)
+		s.wantOpen(0)
+	})
+}
+
+func TestOnlyConnectionsInUseAreRenewed(t *testing.T) {
+	t.Parallel()
+	withPipeServer(t, 10, func(s *pipeServer) {
+		for range 3 {
+			s.burst(10)
+			s.idle(time.Minute)
+			s.wantOpen(10)
+		}
+		s.idle(2 * maxConnectionAge)
+		s.wantOpen(2)
+	})
+}
+
+func TestNothingFollowsHalfACommand(t *testing.T) {
+	t.Parallel()
+	near, far := net.Pipe()
+	defer far.Close()
+	w := &wire{Conn: near}
+	go func() { _, _ = far.Read(make([]byte, 2)); w.interrupt() }()
+	_, _ = w.Write([]byte("a command"))
+	if err := w.catchUp(time.Now().Add(time.Second)); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("got %v, want no further write", err)
+	}
+}

@@ -1,0 +1,172 @@
+package redisnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// This file is how a call gets a connection from the pool.
+//
+// Connecting can take much longer than a reply: it may involve DNS, TLS, AUTH and a sidecar proxy
+// that must connect too. The pool therefore connects in the background with a separate timeout, and
+// a call takes whichever connection is ready first. If go-redis connected on behalf of a call, the
+// attempt would be canceled at the call's deadline, and the next call would start over.
+
+// redialDelay is the pause after a failed dial, while calls can wait for other connections.
+const redialDelay = 100 * time.Millisecond
+
+// dialState is what a pool knows about the dials that calls have started.
+type dialState struct {
+	running      int
+	startedAt    time.Time // of the newest
+	err          error     // of the last that has ended
+	endedAt      time.Time
+	missingSince time.Time // when dialing started; zero if a connection works or none is needed
+}
+
+// get returns a ready connection, waiting for one until ctx ends. If probing is set, get starts no
+// new dial while a recent dial is still in progress. The caller must call finish.
+func (p *pool) get(ctx context.Context, probing bool) (*connection, error) {
+	p.mu.Lock()
+	if last := len(p.idle) - 1; last >= 0 {
+		conn := p.idle[last] // the newest, so that spare connections stay unused
+		p.idle = slices.Delete(p.idle, last, last+1)
+		conn.pooled, conn.used, p.takenAt = true, true, time.Now()
+		p.mu.Unlock()
+		return conn, nil
+	}
+	ready := make(chan *connection, 1)
+	p.waiting = append(p.waiting, ready)
+	p.mu.Unlock()
+	defer p.stopWaiting(ready)
+	return p.await(ctx, ready, probing)
+}
+
+// await dials, and blocks until ready has a connection or none can be expected.
+func (p *pool) await(ctx context.Context, ready chan *connection, probing bool) (*connection, error) {
+	requestedAt := time.Now()
+	failed := p.startDial(probing)
+	var redial <-chan time.Time
+	for {
+		select {
+		case conn := <-ready:
+			// The connection may have been made for an earlier call, and across a stall of this
+			// process. It may then be closed already, and its round trip includes the stall.
+			conn.pooled, conn.used = conn.madeAt.Before(requestedAt), true
+			rtt := min(conn.rtt, time.Since(requestedAt))
+			if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > rtt {
+				return conn, nil
+			}
+			ready <- conn // the reply would be late, so stopWaiting passes the connection on
+			return nil, p.stillConnecting(requestedAt)
+		case err := <-failed:
+			if probing || !p.expectsConnection() {
+				return nil, err
+			}
+			redial = time.After(redialDelay)
+		case <-redial:
+			failed = p.startDial(probing)
+		case <-p.lifetime.Done():
+			return nil, redis.ErrClosed
+		case <-ctx.Done():
+			return nil, p.stillConnecting(requestedAt)
+		}
+	}
+}
+
+// stopWaiting removes a call from the queue, and passes on a connection that it has not taken.
+func (p *pool) stopWaiting(ready chan *connection) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.waiting = slices.DeleteFunc(p.waiting, func(c chan *connection) bool { return c == ready })
+	if len(ready) > 0 {
+		p.offer(<-ready)
+	}
+}
+
+// expectsConnection reports whether an open connection may become free, because the node still has
+// time to answer on it.
+func (p *pool) expectsConnection() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.open > 0 && time.Since(p.takenAt) < p.replyTimeout
+}
+
+// startDial dials in the background, unless enough dials are running or one has just failed. The
+// result receives the error, if there is one.
+func (p *pool) startDial(probing bool) <-chan error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	d, failed := &p.dials, make(chan error, 1)
+	switch {
+	case d.running >= MaxBatches:
+	case probing && d.running > 0 && time.Since(d.startedAt) < ProbeInterval:
+	case d.err != nil && p.open > len(p.doubted) && time.Since(d.endedAt) < redialDelay:
+		failed <- d.err
+	default:
+		d.running++
+		d.startedAt = time.Now()
+		if p.open == len(p.doubted) && d.missingSince.IsZero() {
+			d.missingSince = d.startedAt
+		}
+		go p.dial(failed)
+	}
+	return failed
+}
+
+// dial adds a new connection to the pool, or sends the error to failed.
+func (p *pool) dial(failed chan<- error) {
+	conn, err := p.connect(p.lifetime)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	d := &p.dials
+	d.running--
+	d.err, d.endedAt = err, time.Now()
+	if d.running == 0 {
+		d.missingSince = time.Time{}
+	}
+	if err == nil {
+		p.add(conn)
+		return
+	}
+	if p.renewal.failures == 0 {
+		p.renewal.dueAt = d.endedAt // a renewal shows whether only new connections fail
+	}
+	failed <- err
+}
+
+// connect returns a new connection that is not part of the pool.
+func (p *pool) connect(ctx context.Context) (*connection, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.timeout)
+	defer cancel()
+	return openConnection(ctx, p.options)
+}
+
+// stillConnecting returns the error for a dial that is still in progress.
+func (p *pool) stillConnecting(since time.Time) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	err := fmt.Errorf("%w: still connecting for %v", ErrTimeout,
+		time.Since(since).Round(time.Millisecond))
+	if schemeErr, ok := errors.AsType[*schemeError](p.dials.err); ok {
+		err = fmt.Errorf("%w; last attempt: %v", err, schemeErr)
+	}
+	return err
+}
+
+// connectingError reports how long the pool has been waiting for its first connection. It returns
+// nil if the pool has a connection or needs none.
+func (p *pool) connectingError() error {
+	p.mu.Lock()
+	since := p.dials.missingSince
+	p.mu.Unlock()
+	if since.IsZero() {
+		return nil
+	}
+	return p.stillConnecting(since)
+}
