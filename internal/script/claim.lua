@@ -10,9 +10,9 @@
 --   e  the tick is not due yet by this node's clock, and no lock was taken
 --   -  is also the reply for 'leave', with PTTL 0 and the owner token from the tick record
 -- A newline follows, and then the time up to which old ticks were pruned (0 if none were). If the
--- hash was evicted, a semicolon and the time up to which its records are gone follow. If the
--- job has a pause record, its version, start and end follow, each after a comma. If the tick has a
--- record, a space and the record follow: fencing token, state, owner token.
+-- hash was evicted or the node has failed over, a semicolon and the time up to which records may be
+-- missing follow. If the job has a pause record, its version, start and end follow, each after a
+-- comma. If the tick has a record, a space and the record follow: fencing token, state, owner token.
 --
 -- If the job has had another offset from WithSpread, the record of the same period with that offset
 -- counts as the record of the tick. If the period was due earlier with such an offset, '<' and
@@ -105,6 +105,9 @@ local function claim(lock, hash, owner, proposal)
   end
   rest = rest .. '\n' .. (fields[1] or '0')
   local gone = fields[3] or goneUpTo(readMark(hash), fields[4])
+  if overlap and overlap / 1000 > tonumber(gone) then
+    gone = string.format('%.0f', math.floor(overlap / 1000))
+  end
   if gone ~= '0' then rest = rest .. ';' .. gone end
   if lead > 0 then rest = rest .. string.format('<%.0f', lead) end
   if pause then

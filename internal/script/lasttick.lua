@@ -7,8 +7,11 @@
 -- lease's owner token. An unknown number is 0.
 local time = redis.call('TIME')
 local last = redis.call('HMGET', KEYS[2], 'mark', 'asked', 'by')
-local node = redis.call('HMGET', KEYS[3], 'since', 'evicts')
+local node = redis.call('HMGET', KEYS[3], 'since', 'evicts', 'overlap')
 local since = node[1] or '0'
+if node[3] and tonumber(node[3]) > tonumber(since) then -- see admit.lua
+  since = node[3]
+end
 if node[2] and not last[1] then -- the node may have evicted the hash
   since = '0'
 end

@@ -5,6 +5,7 @@
 --   floor     the token floor: the smallest fencing token that the node issues
 --   ceiling   the largest proposed token that the node accepts
 --   refusal   the letter of the reply if the node may not vote, otherwise nil
+--   overlap   that field of ql:node, if it exists
 --
 -- KEYS and ARGV are those of acquire.lua.
 local call = redis.call
@@ -12,12 +13,13 @@ local time = call('TIME')
 local now = time[1] * 1000000 + time[2]
 local head = ' ' .. time[1] .. ' ' .. time[2]
 local floor, ceiling = now - ARGV[5], now + ARGV[4] -- exact, because they are below 2^53
-local refusal
+local refusal, overlap
 
 if ARGV[7] == '' then
   head = head .. ' 0 0 0'
 else
-  local node = call('HMGET', KEYS[3], 'id', 'since', 'from', 'max', 'floor')
+  local node = call('HMGET', KEYS[3], 'id', 'since', 'from', 'max', 'floor', 'overlap')
+  overlap = node[6]
   if node[1] ~= ARGV[7] or not (node[2] and node[3] and node[4] and node[5]) then
     head = head .. ' 0 0 0'
     refusal = '!'

@@ -17,6 +17,7 @@ const (
 	Quarantined   = '~' // the node's dataset is too new to vote
 	WrongDataset  = '!' // the node's dataset is not the expected one
 	TooFewServers = 'f' // admit: too few of the node's servers are connected
+	Unconfirmed   = 'c' // admit: repeat the admission with Reply.Stamp
 	Exists        = 'x' // admit in the modes "look" and "see": whether the node is admitted
 	Early         = 'e' // claim: by the node's clock the tick is not due yet
 	Conflict      = 'm' // commit, confirm: a record of another claim or leader prevents the write
@@ -48,6 +49,7 @@ type Reply struct {
 	Holder       string        // OtherOwner: the owner token
 	WaitersAhead int           // OtherOwner, await: the clients ahead in the wait queue
 	Servers      int           // admit: the node's servers; 0 if it never had a Redis replica
+	Stamp        int64         // Unconfirmed: a number that only the replying server has
 }
 
 // ParseAcquire parses the reply of acquire.lua.
@@ -95,6 +97,13 @@ func parseAcquire(text string, queued bool) (Reply, error) {
 func ParseAdmit(text string) (Reply, error) {
 	if text == "x0" || text == "x1" {
 		return Reply{Letter: Exists, Counter: uint64(text[1] - '0')}, nil
+	}
+	if text != "" && text[0] == Unconfirmed {
+		stamp, rest, err := cutNumber(text[1:])
+		if err != nil || rest != "" {
+			return Reply{}, badReply(text)
+		}
+		return Reply{Letter: Unconfirmed, Stamp: stamp}, nil
 	}
 	reply, rest, err := parseHead(text, "+=f", text != "" && text[0] != TooFewServers)
 	if err != nil {

@@ -9,7 +9,8 @@
 --
 -- Reply: "+", the node's time as seconds and microseconds, and then strings. A string can contain
 -- any bytes, so a space, its length and another space precede it. A missing value is ''. In order:
---   - when the node's dataset began or, if later, up to when the job's records were evicted, us;
+--   - up to when records may be missing, us: the start of the node's dataset, the overlap after a
+--     failover (see admit.lua) or an eviction, whichever is latest;
 --   - the owner token of the run lock;
 --   - the fields plan, low and started of the hash;
 --   - the fencing token of the run lock;
@@ -37,7 +38,11 @@
 local call = redis.call
 local time = call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
-local since, kept, evicts = unpack(call('HMGET', KEYS[3], 'since', 'kept', 'evicts'))
+local since, kept, evicts, overlap =
+  unpack(call('HMGET', KEYS[3], 'since', 'kept', 'evicts', 'overlap'))
+if since and overlap then -- a time in the future would look like a clock that was set back
+  since = string.format('%.0f', math.max(tonumber(since), math.min(tonumber(overlap), now * 1000)))
+end
 local forStatus = ARGV[2] == 'results'
 local wanted, open = tonumber(ARGV[1]), ARGV[2] == 'open' or forStatus
 local maxReply = 384 * 1024 -- MaxReadReply

@@ -280,11 +280,20 @@ func (f *fixture) admit(maxTTL time.Duration, mode string, letter byte) script.R
 	return f.admitWith(Dataset{Identity: identityA}, maxTTL, mode, letter)
 }
 
+// admitWith runs an admission, including its second step if it needs one.
 func (f *fixture) admitWith(
 	m Dataset, maxTTL time.Duration, mode string, letter byte,
 ) script.Reply {
 	f.Helper()
-	return f.parsed(Admit(f.keys, maxTTL, lag, mode, m), script.ParseAdmit, letter)
+	reply, err := script.ParseAdmit(f.text(Admit(f.keys, maxTTL, lag, mode, m)))
+	if reply.Letter == script.Unconfirmed {
+		second := admitStamped(f.keys, maxTTL, lag, mode, m, reply.Stamp)
+		return f.parsed(second, script.ParseAdmit, letter)
+	}
+	if err != nil || reply.Letter != letter {
+		f.Fatalf("admit: got %+v, %v; want a reply that begins with %q", reply, err, letter)
+	}
+	return reply
 }
 
 // wantFresh fails the test unless ql:node records a dataset that starts now.

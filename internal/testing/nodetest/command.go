@@ -74,8 +74,16 @@ const floorAge = time.Hour
 
 // Admit returns the command for admit.lua.
 func Admit(keys Keys, maxTTL, lag time.Duration, mode string, m Dataset) *redisnode.Command {
+	return admitStamped(keys, maxTTL, lag, mode, m, 0)
+}
+
+// admitStamped is like Admit, for the second step of an admission.
+func admitStamped(
+	keys Keys, maxTTL, lag time.Duration, mode string, m Dataset, stamp int64,
+) *redisnode.Command {
 	return Command(script.Admit, keys.Node, maxTTL.Milliseconds(), lag.Milliseconds(), mode,
-		m.Identity, m.Former, m.Replicas, floorAge.Microseconds(), m.Process)
+		m.Identity, m.Former, m.Replicas, floorAge.Microseconds(), m.Process, "", stamp,
+		lag.Milliseconds())
 }
 
 // Extend returns the command for extend.lua. A retention of zero leaves the fencing counter

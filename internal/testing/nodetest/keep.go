@@ -34,6 +34,20 @@ var keepCases = []testCase{
 		f.text(Admit(f.keys, time.Minute, 0, "see", inProcess(identityA, "one")))
 		f.wantHash(f.keys.Node, "id", identityB)
 	}},
+	{"the last server of a node keeps its record, but only in the same process", func(f *fixture) {
+		for _, replicas := range []string{"0", ""} {
+			fields := f.setNode(identityB, -time.Hour, -time.Minute, time.Minute)
+			fields["process"], fields["servers"] = identityB+" one", identityB+" 1"
+			f.Data.SetHash(f.keys.Node, fields, 0)
+			f.admitWith(Dataset{identityA, "", replicas, "one"}, time.Minute, "", script.Ours)
+			f.wantHash(f.keys.Node, "servers", identityA+" 1")
+			f.admitWith(Dataset{identityB, "", replicas, "two"}, time.Minute, "keep", script.Done)
+		}
+	}},
+	{"mode keep needs a client that counts Redis replicas", func(f *fixture) {
+		f.setNode(identityB, -time.Hour, -time.Minute, time.Minute)
+		f.admit(time.Minute, "keep", script.Done)
+	}},
 	{"another process, or an unknown one, keeps no record", func(f *fixture) {
 		for _, process := range []string{"two", ""} {
 			f.admitWith(inProcess(identityB, "one"), time.Minute, "renew", script.Done)
@@ -46,7 +60,7 @@ var keepCases = []testCase{
 		for _, c := range []struct{ former, replicas, servers string }{
 			{former: identityB, replicas: "0"},
 			{replicas: "1"},
-			{replicas: ""},
+			{replicas: "", servers: identityB + " 2"},
 			{replicas: "0", servers: identityA + " 1"},
 		} {
 			fields := f.setNode(identityB, -time.Hour, -time.Minute, time.Minute)

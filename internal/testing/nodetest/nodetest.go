@@ -57,6 +57,7 @@ func Run(t *testing.T, open func(t *testing.T) Subject) {
 		{"guard", guardCases},
 		{"admit", admitCases},
 		{"keep", keepCases},
+		{"failover", failoverCases},
 		{"holder", holderCases},
 		{"tick", tickCases},
 		{"history", historyCases},

@@ -8,19 +8,27 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
-// Admit returns the command that determines when a node's dataset may start to vote. The modes are
-// those of admit.lua. extra lengthens the quarantine of a node that has or had Redis replicas. With
-// trustReplicas, the node does not count its replicas. process is argument 8 of admit.lua.
-func (b *Builder) Admit(
-	extra time.Duration, mode string, r redisnode.Replication, trustReplicas bool,
-	process, evicts string,
-) *redisnode.Command {
-	replicas := any(r.Replicas)
-	if trustReplicas {
+// An Admission holds the arguments of admit.lua, which describes them.
+type Admission struct {
+	Mode          string
+	State         redisnode.Replication
+	TrustReplicas bool          // the node does not count its Redis replicas
+	Extra         time.Duration // lengthens the quarantine of a node that has or had Redis replicas
+	Overlap       time.Duration // how long a replaced primary can keep voting
+	Process       string
+	Evicts        string
+	Stamp         int64
+}
+
+// Admit returns the command that determines when a node's dataset may start to vote.
+func (b *Builder) Admit(a Admission) *redisnode.Command {
+	replicas := any(a.State.Replicas)
+	if a.TrustReplicas {
 		replicas = ""
 	}
-	return newCommand(script.Admit, b.nodeKey.(string), b.nodeKey, b.maxTTL, ceilMillis(extra),
-		mode, r.Identity, r.PreviousIdentity, replicas, b.floorAge, process, evicts)
+	return newCommand(script.Admit, b.nodeKey.(string), b.nodeKey, b.maxTTL, ceilMillis(a.Extra),
+		a.Mode, a.State.Identity, a.State.PreviousIdentity, replicas, b.floorAge, a.Process,
+		a.Evicts, a.Stamp, ceilMillis(a.Overlap))
 }
 
 // Writable returns a command that changes nothing, but fails on a node that refuses every lock.

@@ -9,6 +9,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/internal/command"
 )
 
 // Most functions of the handshake return two errors. refusal says why the node does not vote, and
@@ -168,10 +169,9 @@ func (g *Guard) admitDataset(
 		} else if mode == modeNormal && g.settings.TrustAOF {
 			sentMode = g.aofMode(info.origin)
 		}
-		// Another member of a cluster would store this server's ID, and every client would wait.
-		batch := redisnode.Batch{WantReplication: true, OnlyAt: info.server,
-			Calls: g.admitCall(g.extraQuarantine(), sentMode, state, info.origin.process)}
-		if err := g.Exec(ctx, &batch); err != nil {
+		batch, err := g.sendAdmission(ctx, info.server,
+			g.admission(sentMode, state, info.origin.process))
+		if err != nil {
 			return nil, err
 		}
 		if redisnode.ParseReplication(batch.Replication).Identity == state.Identity {
@@ -180,19 +180,46 @@ func (g *Guard) admitDataset(
 			g.mu.Unlock()
 			return g.handleAdmission(ctx, mode, info, state, &batch.Calls[0])
 		}
-		info = infoOf(&batch)
+		info = infoOf(batch)
 	}
 	return g.refuse(errDatasetChanged), nil
 }
 
+// admission returns the arguments for admitting the dataset in state.
+func (g *Guard) admission(
+	mode string, state redisnode.Replication, process string,
+) command.Admission {
+	return command.Admission{Mode: mode, State: state, Process: process,
+		TrustReplicas: g.settings.TrustReplicas, Extra: g.extraQuarantine(), Overlap: g.overlap(),
+		Evicts: g.info.cached().details.Evicts}
+}
+
 // admitCall returns the one call of an admission's batch.
-func (g *Guard) admitCall(
-	extra time.Duration, mode string, state redisnode.Replication, process string,
-) []redisnode.Call {
-	evicts := g.info.cached().details.Evicts
-	return []redisnode.Call{
-		{Command: g.commands.Admit(extra, mode, state, g.settings.TrustReplicas, process, evicts)},
+func (e *env) admitCall(a command.Admission) []redisnode.Call {
+	return []redisnode.Call{{Command: e.commands.Admit(a)}}
+}
+
+// sendAdmission sends an admission followed by INFO, and returns the last batch. If admit.lua asks
+// for a second step, it sends that too, but only if the first one reached the intended dataset.
+func (l *link) sendAdmission(
+	ctx context.Context, server string, a command.Admission,
+) (*redisnode.Batch, error) {
+	send := func() (*redisnode.Batch, error) {
+		// Another member of a cluster would store this server's ID, and every client would wait.
+		batch := &redisnode.Batch{WantReplication: true, OnlyAt: server, Calls: l.admitCall(a)}
+		return batch, l.Exec(ctx, batch)
 	}
+	batch, err := send()
+	if err != nil {
+		return nil, err
+	}
+	reply, _ := script.ParseAdmit(batch.Calls[0].Reply) // the caller reports an invalid one
+	reached := redisnode.ParseReplication(batch.Replication).Identity
+	if reply.Letter != script.Unconfirmed || reached != a.State.Identity {
+		return batch, nil
+	}
+	a.Stamp = reply.Stamp
+	return send()
 }
 
 // readInfo sends INFO. It returns a refusal if the node was missing Redis replicas and nothing has
@@ -252,6 +279,8 @@ func (g *Guard) handleAdmission(
 	switch {
 	case err != nil:
 		return err, nil
+	case reply.Letter == script.Unconfirmed: // another admission came between the two steps
+		return g.refuse(errDatasetChanged), nil
 	case reply.Letter == script.TooFewServers:
 		replicas := reply.Servers - 1
 		missing := replicas - state.Replicas
@@ -298,6 +327,12 @@ func (g *Guard) isSuperseded(id string, reply script.Reply, mode string) bool {
 func (g *Guard) storeAdmission(
 	state redisnode.Replication, reply script.Reply, mode string, info infoReply,
 ) (refusal error) {
+	if g.isReplacedPrimary(state, reply) {
+		g.expectedID = ""
+		g.refusal = &missingReplicasError{replicas: reply.Servers - 1,
+			missing: reply.Servers - 1 - state.Replicas, replaced: true}
+		return g.refusal
+	}
 	at := info.at
 	g.contacted, g.off, g.limitation = true, false, limitationOf(state)
 	if !g.isSuperseded(state.Identity, reply, mode) {
@@ -310,6 +345,7 @@ func (g *Guard) storeAdmission(
 			if g.keptFrom = ""; reply.Since == g.since {
 				g.keptFrom = g.lastID
 			}
+			g.previousID = state.PreviousIdentity
 			g.unsynced = !info.origin.durable
 			firstReplica := g.lastID != "" && r.servers == 0 && state.PreviousIdentity == ""
 			*r = replicaSet{trusted: r.trusted, votesAt: votesAt, firstReplica: firstReplica}

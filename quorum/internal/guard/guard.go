@@ -68,14 +68,15 @@ type guardState struct {
 	membersAt  clock.Reading // when CLUSTER NODES was last sent
 
 	// The node's reply to the last admission. Times are by the node's clock.
-	server    string        // the address that replied, if the node can move between servers
-	lastID    string        // the dataset that replied; unlike expectedID, it is never cleared
-	keptFrom  string        // its previous ID, if the data and the record are the same
-	process   string        // see origin
-	repliedAt time.Duration // when it replied
-	since     time.Duration // when the dataset was first admitted
-	from      time.Duration // when it may vote; 0 with since set means that an operator admitted it
-	maxTTL    time.Duration // the largest MaxTTL that the node has seen among its clients
+	server     string        // the address that replied, if the node can move between servers
+	lastID     string        // the dataset that replied; unlike expectedID, it is never cleared
+	keptFrom   string        // its previous ID, if the data and the record are the same
+	previousID string        // the ID of the primary that it replaced, if it was promoted
+	process    string        // see origin
+	repliedAt  time.Duration // when it replied
+	since      time.Duration // when the dataset was first admitted
+	from       time.Duration // when it may vote; 0 with since set means that an operator admitted it
+	maxTTL     time.Duration // the largest MaxTTL that the node has seen among its clients
 }
 
 var (

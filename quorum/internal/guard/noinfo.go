@@ -7,6 +7,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/internal/command"
 )
 
 // The restart guard has a fallback for nodes that refuse INFO. Such a node votes right after a
@@ -54,7 +55,7 @@ func (g *Guard) enterNoInfo(ctx context.Context, cause error) (refusal, err erro
 	if contacted || !redisnode.IsUnsupported(cause) {
 		return refusal, nil
 	}
-	batch := redisnode.Batch{Calls: g.admitCall(0, modeExists, redisnode.Replication{}, "")}
+	batch := redisnode.Batch{Calls: g.admitCall(command.Admission{Mode: modeExists})}
 	if err := g.Exec(ctx, &batch); err != nil {
 		return nil, err
 	}
@@ -86,7 +87,7 @@ func (g *Guard) admitByNoInfoRecord(
 		sentMode = modeFirst
 	}
 	state := redisnode.ParseReplication(noInfoReply)
-	batch := redisnode.Batch{Identity: noInfoID, Calls: g.admitCall(0, sentMode, state, "")}
+	batch := redisnode.Batch{Identity: noInfoID, Calls: g.admitCall(g.admission(sentMode, state, ""))}
 	if err := g.Exec(ctx, &batch); err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 
 // An origin is the evidence that a dataset with a new ID lacks no write of the previous one. With
 // such evidence admit.lua keeps the node's record, and starts no quarantine. The script also checks
-// that the node never had a Redis replica.
+// that the node has no other server.
 //
 // A server gets a new ID without a restart, for example for a remote backup. Its data is intact if
 // total_net_repl_input_bytes is unchanged, which only CONFIG RESETSTAT can falsify. master_replid2

@@ -149,9 +149,15 @@ func (g *Guard) readMembers(ctx context.Context) (infoReply, error) {
 }
 
 // A missingReplicasError is the refusal of a node that has too few servers connected.
-type missingReplicasError struct{ replicas, missing int }
+type missingReplicasError struct {
+	replicas, missing int
+	replaced          bool // see isReplacedPrimary
+}
 
 func (e *missingReplicasError) Error() string {
+	if e.replaced {
+		return reachedReplacedPrimary
+	}
 	cause, remedy := "its Redis replica does not answer", "the replica is back"
 	if e.replicas > 1 {
 		cause = fmt.Sprintf("%d of its %d Redis replicas do not answer", e.missing, e.replicas)

@@ -1,0 +1,68 @@
+package mutants
+
+// failoverMutants remove the rules for a primary that keeps running after a failover.
+var failoverMutants = []Mutant{
+	{
+		Name:    "failover: an admission needs no stamp",
+		Rule:    "an admission that reaches the other primary changes nothing",
+		File:    "internal/script/admit.lua",
+		Old:     "then return 'c ' .. stamp end",
+		New:     "then end",
+		Package: "./redlock",
+		Run:     "^TestMixedPoolLeavesOnePrimary$",
+	},
+	{
+		Name:    "failover: any server's stamp is sent back",
+		Rule:    "the second step follows only if the first reached the intended dataset",
+		File:    "quorum/internal/guard/admission.go",
+		Old:     "reached != a.State.Identity",
+		New:     "reached == \"\"",
+		Package: "./redlock",
+		Run:     "^TestMixedPoolLeavesOnePrimary$",
+	},
+	{
+		Name:    "failover: claims ignore the overlap",
+		Rule:    "a tick that the old primary may have run is not claimed",
+		File:    "internal/script/claim.lua",
+		Old:     "if overlap and",
+		New:     "if false and",
+		Package: "./schedule",
+		Run:     "^TestTickOfAReplacedPrimaryIsNotRepeated$/^within_Grace$",
+	},
+	{
+		Name:    "failover: recovery ignores the overlap",
+		Rule:    "a tick that the old primary may have run is not caught up",
+		File:    "internal/script/ticks.lua",
+		Old:     "if since and overlap then",
+		New:     "if false then",
+		Package: "./schedule",
+		Run:     "^TestTickOfAReplacedPrimaryIsNotRepeated$/^catch-up$",
+	},
+	{
+		Name:    "failover: a takeover ignores the overlap",
+		Rule:    "a new leader skips a tick that the old primary may have run",
+		File:    "internal/script/lasttick.lua",
+		Old:     "since = node[3]",
+		New:     "",
+		Package: "./schedule",
+		Run:     "^TestTickOfAReplacedPrimaryIsNotRepeated$/^takeover$",
+	},
+	{
+		Name:    "failover: a backup starts a quarantine",
+		Rule:    "the last server of a node keeps its record under a new ID",
+		File:    "internal/script/admit.lua",
+		Old:     " or node[6] == (node[1] or '') .. ' 1'",
+		New:     "",
+		Package: "./redlock",
+		Run:     "^TestBackupOfAPromotedServerCostsNoPause$",
+	},
+	{
+		Name:    "failover: a replaced primary keeps its record",
+		Rule:    "only the last server of a node keeps its record under a new ID",
+		File:    "internal/script/admit.lua",
+		Old:     "node[6] == (node[1] or '') .. ' 1'",
+		New:     "true",
+		Package: "./redlock",
+		Run:     "^TestMixedPoolLeavesOnePrimary$",
+	},
+}

@@ -1,0 +1,32 @@
+package guard
+
+import (
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+// This file deals with a primary that keeps running after a failover. See also admit.lua.
+
+// reachedReplacedPrimary is the text of the refusal for isReplacedPrimary.
+const reachedReplacedPrimary = "not voting: a connection reached a primary that a failover has" +
+	" replaced. Stop or demote that server, and set ConnMaxLifetime on your own Redis client. If" +
+	` the failover was undone and the promoted server is stopped, run "quorumlock admit"`
+
+// isReplacedPrimary reports whether an admission reached the predecessor of the guard's dataset,
+// and that server lacks its majority. The guard then keeps its dataset. Otherwise each return to
+// the successor would restart the quarantine there; see isOlderDataset. Called with g.mu held.
+func (g *Guard) isReplacedPrimary(state redisnode.Replication, reply script.Reply) bool {
+	return !g.replicas.trusted && state.Identity == g.previousID &&
+		2*(1+state.Replicas) <= reply.Servers
+}
+
+// overlap returns how long a replaced primary can keep voting. TrustReplicas promises that it has
+// stopped, but a user with min-replicas-to-write may rely on that setting to stop it.
+func (g *Guard) overlap() time.Duration {
+	if g.settings.TrustReplicas && g.info.cached().details.MinReplicas == 0 {
+		return 0
+	}
+	return g.extraQuarantine()
+}
