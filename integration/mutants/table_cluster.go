@@ -73,7 +73,7 @@ var clusterMutants = []Mutant{
 		Name:    "cluster: an admission names no server",
 		Rule:    "an admission goes only to the server whose INFO it quotes",
 		File:    "quorum/internal/guard/admission.go",
-		Old:     " OnlyAt: info.server,",
+		Old:     " OnlyAt: server,",
 		New:     "",
 		Package: "./redlock",
 		Run:     "^TestAdmissionStaysWithTheServerThatItQuotes$",
