@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/schedule"
@@ -56,6 +57,8 @@ type action struct {
 	tick             schedule.Tick
 	err              error
 	outcome          string // empty while the call is in progress
+
+	lossCounted sync.Once // the nodes have lost its record; see failOrExcusePause
 }
 
 func (a *action) identity() string { return fmt.Sprint("operator", a.number) }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/wiring"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -17,6 +18,13 @@ import (
 // newClient returns a client that behaves as on real servers. The caller must close it.
 func newClient(cfg redlock.Config, links []redisnode.Node, clk clock.Clock) *redlock.Client {
 	return orPanic(redlock.New(wiring.On(cfg, fakenode.Connected(links), clk)))
+}
+
+// asCommand returns cfg as the quorumlock command sets it. Such a client has no health checks, so
+// it does not start the quarantine of a restarted node.
+func asCommand(cfg redlock.Config) redlock.Config {
+	sealed.Open(&cfg).ReadOnly = true
+	return cfg
 }
 
 // A faultyLink connects a process to a node. It inspects what is sent, and can disconnect the

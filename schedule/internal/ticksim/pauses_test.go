@@ -1,6 +1,7 @@
 package ticksim
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -112,22 +113,23 @@ func (c *checker) checkEventInPause(id tickID, pause *action, event time.Time, w
 // failOrExcusePause records that a replica acted on an outdated pause record. That is a violation,
 // unless the nodes lost the newer record while no replica could restore it.
 func (c *checker) failOrExcusePause(id tickID, event time.Time, what string) {
-	if c.lostPauseRecord(id.job, id.time(), event) {
-		c.counts.excuse(pauseLost)
+	changed := c.lastPauseChange(id.job, id.time())
+	if changed == nil || !c.lostControlRecord(changed, event) {
+		c.failAround(id, event, "%s", what)
 		return
 	}
-	c.failAround(id, event, "%s", what)
+	// The loss counts once. How many ticks it affects depends only on when the operator acts next.
+	changed.lossCounted.Do(func() { c.counts.excuse(pauseLost) })
 }
 
-// lostPauseRecord reports whether the record of the last Pause or Resume that succeeded before from
-// may have been lost by to.
-func (c *checker) lostPauseRecord(job string, from, to time.Time) bool {
+// lastPauseChange returns the last Pause or Resume that succeeded before a time, or nil.
+func (c *checker) lastPauseChange(job string, t time.Time) *action {
 	for _, a := range slices.Backward(c.actions[job]) {
-		if (a.op == opPause || a.op == opResume) && a.outcome == succeeded && a.returned.Before(from) {
-			return c.lostControlRecord(a, to)
+		if (a.op == opPause || a.op == opResume) && a.outcome == succeeded && a.returned.Before(t) {
+			return a
 		}
 	}
-	return false
+	return nil
 }
 
 // syncTime is how long a healthy replica may need to read or restore a control record.
@@ -162,10 +164,7 @@ func (c *checker) checkPauseRecord(job string, readAt time.Time, got schedule.Pa
 	switch id := (tickID{job, readAt.UnixMilli()}); {
 	case got.IgnoredBy != "":
 		c.failAround(id, now, "has a pause that names an earlier version: %+v", got)
-	case ok:
-	case c.lostPauseRecord(job, readAt, now):
-		c.counts.excuse(pauseLost)
-	default:
-		c.failAround(id, now, "has the wrong pause in its history: %+v", got)
+	case !ok:
+		c.failOrExcusePause(id, now, fmt.Sprintf("has the wrong pause in its history: %+v", got))
 	}
 }
