@@ -39,5 +39,6 @@
 //
 // A period starts where the last one ended (plan.previous). Only Job.move and Job.commit can leave
 // a gap in a stored checkpoint, and both log the gap before they commit. A row's Since leaves a gap
-// only on evidence that the row was absent (plan.enabledAt).
+// only on evidence that the row was absent (plan.enabledAt), or if it limits a backfill
+// (plan.resumesAt).
 package once

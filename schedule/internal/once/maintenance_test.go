@@ -310,6 +310,56 @@ func TestBackfillStartsWithAWholePeriod(t *testing.T) {
 	}
 }
 
+// The row is disabled, and returns at minute 41 with other times. The operator then backfills it
+// from the end of a period. An edit raises Since again before a replica has read the lower one.
+func TestEditRightAfterABackfillLeavesNoGap(t *testing.T) {
+	for name, c := range map[string]struct {
+		from   float64
+		deploy bool
+		want   string
+	}{
+		"from a former time":            {from: 15, want: "15-60"},
+		"from a former time, on deploy": {from: 15, deploy: true, want: "15-60"},
+		"from a time that is kept":      {from: 30, want: "30-60"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(s *service) {
+				until(1)
+				s.putRow(every(15))
+				s.start(2)
+				until(31)
+				s.putRow(nil)
+				until(35)
+				s.wipe()
+				until(41)
+				s.putRow(every(10))
+				until(43)
+				s.editRow(func(row *schedule.Job) { row.Since = minute(1) })
+				s.store.Load().Set("bill", schedule.Checkpoint{Done: minute(c.from), Next: minute(c.from)})
+				s.putRow(every(30))
+				if c.deploy {
+					s.deploy()
+				}
+				until(62)
+				s.wantPeriods("bill", "1-15 15-30 "+c.want)
+			})
+		})
+	}
+}
+
+// The tick at minute 10 precedes the row's Since, although its spread makes it due later.
+func TestBackfillWithASpreadDoesNotReachBeforeSince(t *testing.T) {
+	inBubble(t, func(s *service) {
+		until(10.25)
+		s.define(s.rows, "bill", every(10), nil, schedule.WithSpread(8*time.Minute))
+		s.start(1)
+		until(29)
+		s.backfill(-20)
+		until(39.5)
+		s.wantPeriods("bill", "10.25-20 10.25-20 20-30")
+	})
+}
+
 func TestBackfillKeepsThePeriodOfAManualRun(t *testing.T) {
 	inBubble(t, func(s *service) {
 		s.define(s.added, "bill", every(10), nil)

@@ -205,15 +205,23 @@ func (p plan) previous(c Checkpoint) time.Time {
 	if awaitsStart || c.owesBefore(startAt) {
 		start = later(start, p.floor(startAt.Add(-ms)))
 	}
-	since := p.enabledAt(c)
-	// A backfill does not reach before Since. A former Since on a tick only looks like a backfill.
-	if o := p.original(); c.isBackfill() && !p.spec.Has(c.Next) && o.holdsBackTick(c.Done) {
-		since = wholeMs(o.since)
-	}
-	if since.After(start) {
+	if since := p.resumesAt(c); since.After(start) {
 		start = earlier(since, p.oldest(c).Add(-ms))
 	}
 	return start
+}
+
+// resumesAt returns the Since at which the next period starts after a gap, or zero.
+//
+// A backfill does not reach before Since, because the row may not have existed then. But a Next
+// that equals Done says that a period of the row has ended there, so a later Since counts as an
+// edit's. A former Since on a tick only looks like a backfill.
+func (p plan) resumesAt(c Checkpoint) time.Time {
+	o := p.original()
+	if c.isBackfill() && !c.Next.Equal(c.Done) && !p.spec.Has(c.Next) && o.holdsBackTick(c.Done) {
+		return later(wholeMs(o.since), p.enabledAt(c))
+	}
+	return p.enabledAt(c)
 }
 
 // holdsBackTick reports whether the row's Since leaves out a scheduled time after t.

@@ -111,7 +111,7 @@ func (p plan) start(done time.Time) time.Time {
 
 // oldest returns the oldest tick that is not done. It precedes c.Next only if the times are new.
 func (p plan) oldest(c Checkpoint) time.Time {
-	return p.oldestAfter(c, later(c.Done, p.enabledAt(c).Add(-ms)))
+	return p.oldestAfter(c, later(c.Done, p.resumesAt(c).Add(-ms)))
 }
 
 func (p plan) oldestAfter(c Checkpoint, done time.Time) time.Time {
