@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -94,8 +95,9 @@ func (h *hooks) firedTick(ctx context.Context) (claim.Tick, error) {
 		return h.job.ticks.Tick(at, next), ctx.Err()
 	}
 	runTimes := func(n int) ([]time.Time, error) { return h.times.runTimes(h.job, n) }
-	times, err := gocronx.AwaitDue(ctx, runTimes, h.clock.Now)
-	if err != nil {
+	// Shutdown stops gocron only after Lock has returned, so gocron still answers.
+	times, err := gocronx.FindDue(runTimes, h.clock.Now())
+	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return claim.Tick{}, err
 	}
 	if times.Due.IsZero() {

@@ -377,3 +377,33 @@ func TestRunNowConsumesNoTick(t *testing.T) {
 		}
 	})
 }
+
+// A slowJob is a job of a gocron scheduler that is slow to answer.
+type slowJob struct {
+	gocron.Job
+	asked, answered chan struct{}
+}
+
+func (j slowJob) NextRuns(n int) ([]time.Time, error) {
+	close(j.asked)
+	defer close(j.answered)
+	time.Sleep(100 * time.Millisecond)
+	return j.Job.NextRuns(n)
+}
+
+func TestShutdownWaitsForATickThatAsksGocronForItsTime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newFleet(t, 1).replica("a", 0)
+		j := r.job("job", gocron.DurationJob(time.Minute), 0).(*handle).job
+		slow := slowJob{j.gocron, make(chan struct{}), make(chan struct{})}
+		j.gocron = slow
+		r.Start()
+		<-slow.asked
+		r.stop()
+		if !isClosed(slow.answered) {
+			t.Error("a goroutine still waits for gocron after Shutdown")
+		}
+		<-slow.answered
+	})
+}
