@@ -107,7 +107,7 @@ func sameServer(a, b *redis.Options) bool {
 }
 
 // sentinelAddr is the address that go-redis gives a Sentinel client.
-const sentinelAddr = "FailoverClient"
+const sentinelAddr = redisnode.SentinelAddr
 
 // clientAddr returns the address of a user's client in a form that is safe to print. The address
 // can be any text, even a URL with a password.

@@ -131,6 +131,7 @@ type Replication struct {
 	Role, Identity   string
 	PreviousIdentity string // the dataset's identity before a promotion; "" if it was never a replica
 	Replicas         int    // Redis replicas that have responded within the last two seconds
+	Silent           bool   // another Redis replica is still connected, but has stopped responding
 	NoReplID         bool   // INFO has no master_replid, so Identity is the run ID or NoIdentity
 }
 
@@ -170,6 +171,8 @@ func ParseReplication(info string) (r Replication) {
 			r.PreviousIdentity = nonZeroID(value)
 		case strings.HasPrefix(key, "slave") && isLiveReplica(value):
 			r.Replicas++
+		case strings.HasPrefix(key, "slave") && hasResponded(value):
+			r.Silent = true
 		}
 	}
 	if r.Identity == "" && info != "" {
@@ -177,6 +180,11 @@ func ParseReplication(info string) (r Replication) {
 		return Replication{Role: role, Identity: identity, NoReplID: true}
 	}
 	return r
+}
+
+// hasResponded reports whether the INFO line of a Redis replica shows that it is or was live.
+func hasResponded(line string) bool {
+	return strings.Contains(line, "state=online") && !strings.Contains(line, "offset=0,")
 }
 
 // isLiveReplica reports whether the INFO line of a Redis replica shows it online and responding. A

@@ -22,6 +22,7 @@ const (
 	kindKey    = attribute.Key("quorumlock.lock.kind")
 	opKey      = attribute.Key("quorumlock.round.op")
 	clientKey  = attribute.Key("quorumlock.client")
+	remedyKey  = attribute.Key("quorumlock.remedy")
 	quorumKey  = attribute.Key("quorumlock.quorum")
 	errorKey   = attribute.Key("error.type")
 	addressKey = attribute.Key("server.address")

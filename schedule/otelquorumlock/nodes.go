@@ -2,11 +2,13 @@ package otelquorumlock
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
@@ -16,7 +18,7 @@ import (
 )
 
 type nodeMetrics struct {
-	votes, latency, offset, joining, unsafeList, quorumSize metric.Float64ObservableGauge
+	votes, latency, offset, joining, replicaWait, unsafeList, quorumSize metric.Float64ObservableGauge
 }
 
 func newNodeMetrics(in *instruments) nodeMetrics {
@@ -25,6 +27,8 @@ func newNodeMetrics(in *instruments) nodeMetrics {
 		latency: in.gauge("quorumlock.node.latency", "s", "Duration of a round trip to the node."),
 		offset:  in.gauge("quorumlock.node.clock.offset", "s", "The node's clock minus this machine's."),
 		joining: in.gauge("quorumlock.node.joining", "{node}", "1 if the node is joining, 0 if not."),
+		replicaWait: in.gauge("quorumlock.node.replica_wait", "s",
+			"Time until a node votes without its missing Redis replicas, 0 if that needs an operator."),
 		unsafeList: in.gauge("quorumlock.unsafe_node_list", "{list}",
 			"1 if the named client has an unsafe list of nodes, 0 if no client has."),
 		quorumSize: in.gauge("quorumlock.quorum.size", "{vote}", "Votes that a lock or a tick needs."),
@@ -60,7 +64,7 @@ func (t *Telemetry) Watch(client *redlock.Client) (metric.Registration, error) {
 		t.nodes.observeLists(o, name, <-lists)
 		return nil
 	}, t.nodes.votes, t.nodes.latency, t.nodes.offset, t.nodes.joining, t.nodes.unsafeList,
-		t.nodes.quorumSize)
+		t.nodes.replicaWait, t.nodes.quorumSize)
 	if err != nil {
 		return nil, err
 	}
@@ -83,6 +87,17 @@ func (m nodeMetrics) observe(o metric.Observer, name attribute.KeyValue, node re
 		o.ObserveFloat64(m.latency, node.Latency.Seconds(), address)
 		o.ObserveFloat64(m.offset, node.ClockOffset.Seconds(), address)
 	}
+	if stop, ok := errors.AsType[replicaStop](node.Err); ok {
+		remedy := metric.WithAttributes(remedyKey.String(validText(stop.Remedy())))
+		o.ObserveFloat64(m.replicaWait, stop.ReplicaWait().Round(time.Second).Seconds(), address, remedy)
+	}
+}
+
+// A replicaStop is the error of a node that is missing Redis replicas.
+type replicaStop interface {
+	error
+	ReplicaWait() time.Duration // until the node votes; 0 if that needs an operator
+	Remedy() string
 }
 
 // observeLists reports 1 for each client that has an unsafe list, or a single 0.

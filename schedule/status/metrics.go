@@ -3,9 +3,11 @@ package status
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/quorumlock/quorumlock/schedule"
@@ -107,6 +109,22 @@ var nodeGauges = []gauge[node]{
 		func(n node) (float64, bool) { return n.Offset.Seconds(), n.Err == nil || n.Offset != 0 }},
 }
 
+var replicaStopGauges = []gauge[node]{
+	{"quorumlock_node_replica_wait_seconds",
+		"Time until a node that is missing Redis replicas votes without them, or 0 if that" +
+			" needs an operator. Other nodes have no sample.",
+		func(n node) (float64, bool) {
+			return math.Ceil(n.replicaStop().ReplicaWait().Seconds()), true
+		}},
+}
+
+// replicaStopLabels names a node that is missing Redis replicas, and the remedy for the alert.
+func replicaStopLabels(n node) string {
+	address := label("server_address", n.Name)
+	remedy := label("quorumlock_remedy", n.replicaStop().Remedy())
+	return strings.TrimSuffix(address, "}") + "," + strings.TrimPrefix(remedy, "{")
+}
+
 var joiningGauges = []gauge[node]{
 	{"quorumlock_node_joining",
 		"1 if the node is in Config.Joining, else 0. A joining node has no other metric, so" +
@@ -187,6 +205,7 @@ func exposition(v *snapshot) []byte {
 	writeOwedGauges(&b, jobs)
 	address := func(n node) string { return label("server_address", n.Name) }
 	writeGauges(&b, nodeGauges, v.nodes.inUse(), address)
+	writeGauges(&b, replicaStopGauges, v.nodes.missingReplicas(), replicaStopLabels)
 	writeGauges(&b, joiningGauges, v.nodes, address)
 	clients := clientsOf(v.unsafe)
 	if len(clients) == 0 {

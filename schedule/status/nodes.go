@@ -17,6 +17,19 @@ type node struct {
 	Why  string // the reason why the node is not voting; empty if it votes
 }
 
+// A replicaStop is the error of a node that is missing Redis replicas.
+type replicaStop interface {
+	error
+	ReplicaWait() time.Duration // until the node votes; 0 if that needs an operator
+	Remedy() string
+}
+
+// replicaStop returns the node's error if it is one, and otherwise nil.
+func (n node) replicaStop() replicaStop {
+	stop, _ := errors.AsType[replicaStop](n.Err)
+	return stop
+}
+
 type nodes []node
 
 // nodes returns the last known state of each node.
@@ -60,10 +73,15 @@ func (all nodes) inUse() nodes {
 	return slices.DeleteFunc(slices.Clone(all), func(n node) bool { return n.Joining })
 }
 
+// missingReplicas returns the nodes that have a replicaStop.
+func (all nodes) missingReplicas() nodes {
+	return slices.DeleteFunc(slices.Clone(all), func(n node) bool { return n.replicaStop() == nil })
+}
+
 // HasQuorum reports whether a majority votes.
 func (all nodes) HasQuorum() bool { return all.Votes() >= all.Quorum() }
 
-// quorumIn returns the time until enough nodes have left quarantine to form a majority. It returns
+// quorumIn returns the time until enough nodes have finished waiting to form a majority. It returns
 // 0 if a majority already votes, or if waiting will not produce a majority.
 func (all nodes) quorumIn() time.Duration {
 	var waits []time.Duration
@@ -72,6 +90,8 @@ func (all nodes) quorumIn() time.Duration {
 			waits = append(waits, 0)
 		} else if wait, ok := errors.AsType[*quorum.WaitError](n.Err); ok && !wait.Stepped {
 			waits = append(waits, max(wait.Left, 1))
+		} else if stop := n.replicaStop(); stop != nil && stop.ReplicaWait() > 0 {
+			waits = append(waits, stop.ReplicaWait())
 		}
 	}
 	if len(waits) < all.Quorum() {
@@ -90,7 +110,7 @@ func (all nodes) countdown() string {
 // That wait takes MaxTTL and is expected. The same wait at a later time is an outage.
 func (r *replica) isStarting(all nodes) bool {
 	wait := all.quorumIn()
-	return wait > 0 && r.Uptime()+wait <= 2*r.MaxTTL
+	return wait > 0 && r.Uptime()+wait <= 2*r.MaxTTL && len(all.missingReplicas()) == 0
 }
 
 // String returns a text such as "2 of 3 nodes vote" or "2 of 3 nodes vote, 1 joining".

@@ -24,6 +24,7 @@ type identity struct {
 	isReplica   bool
 	promotions  int // in this process; stands for the bytes received by replication
 	replicas    int // number of connected replicas
+	silent      int // further ones that do not respond
 	minReplicas int // min-replicas-to-write
 }
 
@@ -97,12 +98,16 @@ func (n *Node) info() (string, error) {
 	} else {
 		line("role", "master")
 	}
-	line("connected_slaves", strconv.Itoa(id.replicas))
+	line("connected_slaves", strconv.Itoa(id.replicas+id.silent))
 	if id.minReplicas > 0 {
 		line("min_slaves_good_slaves", strconv.Itoa(id.replicas))
 	}
 	for i := range id.replicas {
 		line(fmt.Sprintf("slave%d", i), "ip=127.0.0.1,port=6380,state=online,offset=14,lag=0")
+	}
+	for i := range id.silent {
+		line(fmt.Sprintf("slave%d", id.replicas+i),
+			"ip=127.0.0.1,port=6380,state=online,offset=14,lag=9")
 	}
 	line("master_failover_state", "no-failover")
 	line("master_replid", id.replid)

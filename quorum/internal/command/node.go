@@ -31,6 +31,15 @@ func (b *Builder) Admit(a Admission) *redisnode.Command {
 		a.Evicts, a.Stamp, ceilMillis(a.Overlap))
 }
 
+// Recount returns the command that checks a primary without the majority of its servers. The
+// arguments are those of recount.lua.
+func (b *Builder) Recount(
+	mode string, extra time.Duration, r redisnode.Replication, process string,
+) *redisnode.Command {
+	return newCommand(script.Recount, b.nodeKey.(string), b.nodeKey, mode, ceilMillis(extra),
+		r.Identity, r.PreviousIdentity, r.Replicas, process)
+}
+
 // Writable returns a command that changes nothing, but fails on a node that refuses every lock.
 // Such a node answers, but cannot vote.
 func (b *Builder) Writable() *redisnode.Command {

@@ -127,7 +127,7 @@ func (g *Guard) admit(ctx context.Context, mode string, info infoReply) (refusal
 	}
 	refusal, err = g.admitDataset(ctx, mode, info)
 	if err != nil || mode != modeNormal || !g.startMembersCheck() {
-		return refusal, err
+		return g.withOutlook(ctx, refusal), err
 	}
 	if info, err = g.readMembers(ctx); err != nil || !info.allConnected {
 		return refusal, err
@@ -284,7 +284,7 @@ func (g *Guard) handleAdmission(
 	case reply.Letter == script.TooFewServers:
 		replicas := reply.Servers - 1
 		missing := replicas - state.Replicas
-		return g.refuse(&missingReplicasError{replicas: replicas, missing: missing}), nil
+		return g.refuse(g.recount.newMissingReplicasError(replicas, missing)), nil
 	case reply.Letter == script.Exists && mode == modeReadOnly:
 		return g.refuse(errNeverAdmitted), nil
 	case reply.Letter == script.Exists:
@@ -329,8 +329,9 @@ func (g *Guard) storeAdmission(
 ) (refusal error) {
 	if g.isReplacedPrimary(state, reply) {
 		g.expectedID = ""
-		g.refusal = &missingReplicasError{replicas: reply.Servers - 1,
-			missing: reply.Servers - 1 - state.Replicas, replaced: true}
+		stop := g.recount.newMissingReplicasError(reply.Servers-1, reply.Servers-1-state.Replicas)
+		stop.replaced = true
+		g.refusal = stop
 		return g.refusal
 	}
 	at := info.at
@@ -348,7 +349,8 @@ func (g *Guard) storeAdmission(
 			g.previousID = state.PreviousIdentity
 			g.unsynced = !info.origin.durable
 			firstReplica := g.lastID != "" && r.servers == 0 && state.PreviousIdentity == ""
-			*r = replicaSet{trusted: r.trusted, votesAt: votesAt, firstReplica: firstReplica}
+			*r = replicaSet{recount: r.recount, trusted: r.trusted, votesAt: votesAt,
+				firstReplica: firstReplica}
 		}
 		r.votesAt = min(r.votesAt, votesAt) // a restarted quarantine leaves the held keys valid
 		r.servers = reply.Servers
@@ -361,8 +363,11 @@ func (g *Guard) storeAdmission(
 		g.expectedID = ""
 		return g.refusal
 	}
-	g.expectedID = state.Identity
+	g.expectedID, g.admittedAt = state.Identity, g.now().Mono
 	g.backoff.reset()
+	if !g.lacksMajority() {
+		g.recount.reset()
+	}
 	return nil
 }
 

@@ -12,6 +12,7 @@
 //
 //	Guard       the restart guard: quarantines a node that lost its data
 //	backoff     suspends vote requests to a node that refused one
+//	recount     lets a node vote again after its Redis replicas were removed
 //	serverInfo  checks that the node is independent of the other nodes
 //	link        executes a batch
 //	nodeClock   detects steps of the node's clock

@@ -9,11 +9,6 @@ import (
 
 // This file deals with a primary that keeps running after a failover. See also admit.lua.
 
-// reachedReplacedPrimary is the text of the refusal for isReplacedPrimary.
-const reachedReplacedPrimary = "not voting: a connection reached a primary that a failover has" +
-	" replaced. Stop or demote that server, and set ConnMaxLifetime on your own Redis client. If" +
-	` the failover was undone and the promoted server is stopped, run "quorumlock admit"`
-
 // isReplacedPrimary reports whether an admission reached the predecessor of the guard's dataset,
 // and that server lacks its majority. The guard then keeps its dataset. Otherwise each return to
 // the successor would restart the quarantine there; see isOlderDataset. Called with g.mu held.

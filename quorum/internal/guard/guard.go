@@ -36,6 +36,7 @@ type Guard struct {
 	index    int
 	info     *serverInfo
 	backoff  *backoff
+	recount  *recount
 	notifier *notifier
 
 	mu sync.Mutex // guards guardState
@@ -50,6 +51,8 @@ func newGuard(group *Group, node redisnode.Node, index int) *Guard {
 	g.info = &serverInfo{env: env, node: node, index: index, owners: &group.servers,
 		notifier: g.notifier}
 	g.backoff = &backoff{env: env, info: g.info}
+	g.recount = &recount{env: env, node: node, info: g.info}
+	g.replicas.recount = g.recount
 	g.off, g.replicas.trusted = !env.settings.Guard, env.settings.TrustReplicas
 	return g
 }
@@ -66,6 +69,9 @@ type guardState struct {
 	replicas   replicaSet
 	reported   reportedDataset
 	membersAt  clock.Reading // when CLUSTER NODES was last sent
+	admittedAt time.Duration // of the last admission, by the local monotonic clock
+
+	reportedReplicas reportedReplicas
 
 	// The node's reply to the last admission. Times are by the node's clock.
 	server     string        // the address that replied, if the node can move between servers

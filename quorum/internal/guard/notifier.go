@@ -134,11 +134,16 @@ func (n *notifier) warn(text string) {
 // waiting will not fix, afterAdmission logs that reason as a warning.
 func (g *Guard) afterAdmission() {
 	defer g.logWarnings()
+	defer g.reportReplicaCount()
 	now, report := g.now(), g.settings.OnHandshake
 	g.mu.Lock()
 	if refusal := g.refusal; refusal != nil && g.contacted {
 		g.mu.Unlock()
-		g.notifier.warnOnce(refusal.Error())
+		if stop, ok := refusal.(*missingReplicasError); ok {
+			g.reportStop(stop)
+		} else {
+			g.notifier.warnOnce(refusal.Error())
+		}
 		return
 	}
 	left := max(0, g.quarantineEnd(g.since, g.from, g.maxTTL)-g.repliedAt)

@@ -29,13 +29,14 @@ const (
 //
 // Any replica can be promoted while the old primary keeps running. The node must not vote twice
 // then, so a primary votes only while a majority of the node's servers is connected. Clients count
-// the servers in INFO, and ql:node records the largest number ever seen.
+// the servers in INFO, and ql:node records the largest number seen since the last recount.
 //
 // A promoted replica also has the keys of held locks. Those keys prove nothing until its quarantine
 // ends, because the old primary may still grant the same lock to another client.
 //
 // Guarded by Guard.mu.
 type replicaSet struct {
+	recount      *recount      // knows how a stop ends
 	trusted      bool          // TrustReplicas is set, so nothing is checked
 	servers      int           // the largest number seen; 0 if the node never had a replica
 	connected    int           // replicas, when last observed
@@ -73,7 +74,7 @@ func (s *replicaSet) checkMajority(now clock.Reading) error {
 		!s.lastMajority.IsZero() && now.Since(s.lastMajority) <= replicaGrace {
 		return nil
 	}
-	return &missingReplicasError{replicas: s.servers - 1, missing: s.servers - 1 - s.connected}
+	return s.recount.newMissingReplicasError(s.servers-1, s.servers-1-s.connected)
 }
 
 // checkHeldKeys returns an error if a key on this dataset does not prove that its lock is held.
@@ -89,7 +90,7 @@ func (s *replicaSet) checkHeldKeys(now clock.Reading) error {
 
 // failoverWarning returns a warning if the node votes now but would not after a failover, because
 // its replicas alone are not a majority of its servers. Outside a Redis Cluster the recorded number
-// is never lowered automatically: a replica that was removed looks like one that is cut off.
+// stays while the node votes: a replica that was removed looks like one that is cut off.
 func (s *replicaSet) failoverWarning() string {
 	// No warning is needed if the replicas alone are a majority. If even the primary and its
 	// replicas are no majority, checkMajority reports that instead.
@@ -146,26 +147,6 @@ func (g *Guard) readMembers(ctx context.Context) (infoReply, error) {
 	info.allConnected = ok && members.Replicas <= state.Replicas && !state.NoReplID &&
 		(countedFor == state.Identity || !members.SlotlessPrimary)
 	return info, nil
-}
-
-// A missingReplicasError is the refusal of a node that has too few servers connected.
-type missingReplicasError struct {
-	replicas, missing int
-	replaced          bool // see isReplacedPrimary
-}
-
-func (e *missingReplicasError) Error() string {
-	if e.replaced {
-		return reachedReplacedPrimary
-	}
-	cause, remedy := "its Redis replica does not answer", "the replica is back"
-	if e.replicas > 1 {
-		cause = fmt.Sprintf("%d of its %d Redis replicas do not answer", e.missing, e.replicas)
-		remedy = "more than half of its servers are connected"
-	}
-	return fmt.Sprintf("not voting: %s and may have been promoted. Voting resumes when %s. If"+
-		" replicas are never promoted while their primary is running, set TrustReplicas. If a"+
-		" replica was removed permanently, run \"quorumlock admit\"", cause, remedy)
 }
 
 // checkHeldKeys voids the replies that rely on a held key, if the key does not prove that the lock

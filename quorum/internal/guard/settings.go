@@ -48,6 +48,14 @@ type Settings struct {
 	// enters a new quarantine. left is the time until the node votes.
 	OnHandshake func(node int, left time.Duration, first bool)
 
+	// OnReplicaCount is called with the number of Redis replicas that a node counts: when it first
+	// has any, and when it votes again with fewer than before.
+	OnReplicaCount func(node, before, now int)
+
+	// OnMissingReplicas is called instead of Warn, about once a minute, while a node lacks too many
+	// Redis replicas to vote. left is the time until it votes, or 0 if that needs an operator.
+	OnMissingReplicas func(node int, left time.Duration, err error)
+
 	// OnHealthChange is called when a node starts to fail, and with a nil error when it recovers.
 	OnHealthChange func(node int, err error)
 }

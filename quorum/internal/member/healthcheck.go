@@ -147,6 +147,9 @@ func (h *healthCheck) run() {
 	lateHalfway, lateAtEnd := watchForStall(timeout/2), watchForStall(timeout)
 	refusal, err := h.check()
 	late := max(lateHalfway(), lateAtEnd())
+	if err == nil && !m.breaker.isOpen() {
+		m.guard.CheckServers(h.ctx, timeout)
+	}
 
 	m.mu.Lock()
 	var dropped []*Request

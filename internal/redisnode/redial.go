@@ -1,0 +1,101 @@
+package redisnode
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/maintnotifications"
+)
+
+// SentinelAddr is the address that go-redis gives a Sentinel client.
+const SentinelAddr = "FailoverClient"
+
+// A Redialer is a Node that may be able to show where its address leads now.
+type Redialer interface {
+	// HasPlainAddress reports whether only the address says which server is the node. A sentinel or
+	// a member of a cluster keeps naming the old primary on its side of a partition.
+	HasPlainAddress() bool
+
+	// Redial calls use with a node that has one new connection to a plain address. The connection
+	// closes when use returns or its context ends.
+	Redial(ctx context.Context, use func(context.Context, Node) error) error
+}
+
+var _, _ Redialer = (*RedisNode)(nil), (*ClusterNode)(nil)
+
+// HasPlainAddress reports whether the node's client does not use Sentinel.
+func (n *RedisNode) HasPlainAddress() bool { return n.addr() != SentinelAddr }
+
+// HasPlainAddress reports whether the node has not turned out to be a cluster.
+func (n *ClusterNode) HasPlainAddress() bool {
+	return n.router.primary.Load() != nil && !n.router.isCluster.Load()
+}
+
+// Redial implements Redialer.
+func (n *ClusterNode) Redial(ctx context.Context, use func(context.Context, Node) error) error {
+	return n.router.primary.Load().Redial(ctx, use)
+}
+
+// Redial implements Redialer. The connection has the dialer, TLS settings and credentials of the
+// node's client. It lacks the hooks of that client, because go-redis does not expose them.
+func (n *RedisNode) Redial(ctx context.Context, use func(context.Context, Node) error) error {
+	timeout := n.connectTimeout + n.timeout
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	o := n.client.Options()
+	client := redis.NewClient(&redis.Options{
+		Network: o.Network, Addr: o.Addr, Dialer: boundedDialer(ctx, maxElements, dialOnce(ctx, o)),
+		OnConnect: o.OnConnect, ClientName: o.ClientName, DB: o.DB,
+		Username: o.Username, Password: o.Password,
+
+		CredentialsProvider:          o.CredentialsProvider,
+		CredentialsProviderContext:   o.CredentialsProviderContext,
+		StreamingCredentialsProvider: o.StreamingCredentialsProvider,
+		MaintNotificationsConfig:     &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
+
+		Protocol: 2, PoolSize: 1, PipelinePoolSize: -1, MaxRetries: -1, DialerRetries: 1,
+		DialTimeout: timeout, ReadTimeout: timeout, WriteTimeout: timeout,
+		DisableIdentity: true, ContextTimeoutEnabled: true,
+	})
+	defer client.Close()
+	return use(ctx, Wrap(client, n.name, n.timeout))
+}
+
+// dialOnce returns a dialer that ends with ctx. It refuses a second connection, which could lead to
+// another server than the first.
+func dialOnce(
+	ctx context.Context, o *redis.Options,
+) func(context.Context, string, string) (net.Conn, error) {
+	var dialed atomic.Bool
+	return func(_ context.Context, network, addr string) (net.Conn, error) {
+		if dialed.Swap(true) {
+			return nil, errors.New("connection closed")
+		}
+		return o.Dialer(ctx, network, addr)
+	}
+}
+
+// ListedAddr returns the address by which an operator names a node, without a password. It returns
+// "" if a user's client finds the server through Sentinel or a cluster.
+func ListedAddr(node Node) string {
+	switch n := node.(type) {
+	case *RedisNode:
+		if !n.HasPlainAddress() {
+			return ""
+		}
+		if n.pool == nil && n.client.Options().Network == "unix" {
+			return "unix://" + n.addr()
+		}
+		if n.pool == nil {
+			return AddrName(n.addr())
+		}
+	case *ClusterNode:
+		if _, ofUser := n.router.directory.(*clientDirectory); ofUser {
+			return ""
+		}
+	}
+	return node.Name()
+}

@@ -1,0 +1,44 @@
+package script
+
+import (
+	_ "embed"
+	"time"
+)
+
+//go:embed recount.lua
+var recountText string
+
+// Recount lowers the number of a node's servers, once its majority has been gone for long enough.
+var Recount = newScript("recount", recountText, 1)
+
+// The letters of Recount, besides Done, Quarantined and WrongDataset.
+const (
+	Unchecked   = '?' // the next check would start the wait
+	Interrupted = 'g' // the checks had a gap
+)
+
+// A RecountReply is the reply to Recount.
+type RecountReply struct {
+	Letter    byte
+	Left      time.Duration // until the node votes, if the checks continue
+	PhaseLeft time.Duration // until a check can start or end the quarantine
+}
+
+// ParseRecount parses the reply to Recount.
+func ParseRecount(text string) (RecountReply, error) {
+	const timed = false
+	head, rest, err := parseHead(text, "+~?g!", timed)
+	if err != nil {
+		return RecountReply{}, err
+	}
+	left, rest, err := cutNumber(rest)
+	if err != nil {
+		return RecountReply{}, badReply(text)
+	}
+	phaseLeft, rest, err := cutNumber(rest)
+	if err != nil || rest != "" {
+		return RecountReply{}, badReply(text)
+	}
+	return RecountReply{Letter: head.Letter, Left: toDuration(left, time.Millisecond),
+		PhaseLeft: toDuration(phaseLeft, time.Millisecond)}, nil
+}

@@ -1,0 +1,158 @@
+package guard
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/safetext"
+)
+
+// stopReportInterval is the time between two reports of the same stop.
+const stopReportInterval = time.Minute
+
+// stopOldPrimary is the remedy for connections to a replaced primary.
+const stopOldPrimary = "stop or demote the old primary, and set ConnMaxLifetime on your own" +
+	" go-redis client"
+
+// A missingReplicasError is the refusal of a node that has too few servers connected.
+type missingReplicasError struct {
+	replicas, missing int
+	obstacle          error         // see outlook
+	left              time.Duration // until the node votes without them; 0 with an obstacle
+	command           string        // ends the stop
+	replaced          bool          // see isReplacedPrimary
+}
+
+// newMissingReplicasError returns the refusal of a node with these numbers of Redis replicas.
+func (r *recount) newMissingReplicasError(replicas, missing int) *missingReplicasError {
+	o := r.current()
+	e := &missingReplicasError{replicas: replicas, missing: missing, obstacle: o.obstacle,
+		command: admitCommand(r.settings.Prefix, redisnode.ListedAddr(r.node))}
+	if o.obstacle == nil {
+		e.left = max(o.left-r.now().Since(o.readAt), time.Second)
+	}
+	return e
+}
+
+// admitCommand returns the command line that admits the node at addr, which may be unknown.
+func admitCommand(prefix, addr string) string {
+	command := "quorumlock admit "
+	if prefix != "" {
+		command += "-prefix " + safetext.ShellWord(prefix) + " "
+	}
+	if addr == "" {
+		return command + "-addrs ADDRESS_OF_THE_PRIMARY"
+	}
+	return command + safetext.ShellWord(addr)
+}
+
+// ReplicaWait returns the time until the node votes without its missing Redis replicas, or 0 if
+// that needs an operator. The status page and the metrics find the error by this method and Remedy.
+func (e *missingReplicasError) ReplicaWait() time.Duration { return e.left }
+
+// Remedy returns what an operator can do to end the stop.
+func (e *missingReplicasError) Remedy() string {
+	switch e.obstacle {
+	case errAddressMoved:
+		return stopOldPrimary
+	case errMinReplicas:
+		return fmt.Sprintf("send `CONFIG SET min-replicas-to-write %d` and run `%s`",
+			e.replicas-e.missing, e.command)
+	}
+	return "run `" + e.command + "`"
+}
+
+func (e *missingReplicasError) Error() string {
+	cause := "its Redis replica does not answer and may have been promoted"
+	if e.replicas > 1 {
+		cause = fmt.Sprintf("%d of its %d Redis replicas do not answer and may have been promoted",
+			e.missing, e.replicas)
+	}
+	if e.replaced {
+		cause = "a connection reached a primary that a failover has replaced"
+	}
+	switch {
+	case e.obstacle == errAddressMoved:
+		return fmt.Sprintf("not voting: %s, and %v: %s", cause, e.obstacle, stopOldPrimary)
+	case e.replaced:
+		return fmt.Sprintf("not voting: %s: %s. If the failover was undone and the promoted server"+
+			" is stopped, %s", cause, stopOldPrimary, e.Remedy())
+	case e.obstacle == nil:
+		return fmt.Sprintf("not voting: %s. Voting resumes by itself in about %v. If no other server"+
+			" is the primary, you can %s to end the wait", cause, e.left.Round(time.Second), e.Remedy())
+	}
+	return fmt.Sprintf("not voting: %s. It waits for Redis replicas to return, because %v. If they"+
+		" were removed permanently and no other server is the primary, %s", cause, e.obstacle,
+		e.Remedy())
+}
+
+// withOutlook returns the refusal of an admission. If the node is missing Redis replicas, it first
+// finds out how that stop ends.
+func (g *Guard) withOutlook(ctx context.Context, refusal error) error {
+	stop, ok := refusal.(*missingReplicasError)
+	if !ok {
+		return refusal
+	}
+	g.recount.refresh(ctx, g.extraQuarantine())
+	updated := g.recount.newMissingReplicasError(stop.replicas, stop.missing)
+	updated.replaced = stop.replaced
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if _, stopped := g.refusal.(*missingReplicasError); stopped { // else it has ended meanwhile
+		g.refusal = updated
+	}
+	return updated
+}
+
+// reportedReplicas is what the callbacks in Settings have been told about a node's Redis replicas.
+// Guarded by Guard.mu.
+type reportedReplicas struct {
+	depends bool                  // the node depends on Redis replicas
+	stop    *missingReplicasError // nil if the last stop has ended
+	stopAt  clock.Reading         // when a stop was last reported
+}
+
+// reportStop reports that the node is missing Redis replicas: at the start of the stop, once a
+// minute, and when it turns out whether an operator is needed.
+func (g *Guard) reportStop(stop *missingReplicasError) {
+	g.mu.Lock()
+	last, now := &g.reportedReplicas, g.now()
+	changed := last.stop == nil || (last.stop.obstacle == nil) != (stop.obstacle == nil)
+	// A pool can reach a replaced primary and its successor in turn.
+	due := changed && !stop.replaced || last.stopAt.IsZero() ||
+		now.Since(last.stopAt) >= stopReportInterval
+	if due {
+		last.stop, last.stopAt = stop, now
+	}
+	g.mu.Unlock()
+	switch {
+	case !due:
+	case g.settings.OnMissingReplicas != nil:
+		g.settings.OnMissingReplicas(g.index, stop.left, stop)
+	default:
+		g.notifier.warn(stop.Error())
+	}
+}
+
+// reportReplicaCount reports the number of Redis replicas that the node counts: when it first has
+// any, and when a stop has ended with fewer.
+func (g *Guard) reportReplicaCount() {
+	g.mu.Lock()
+	last, before, now := &g.reportedReplicas, 0, max(g.replicas.servers-1, 0)
+	due := false
+	switch {
+	case g.refusal != nil || g.replicas.trusted:
+	case last.stop != nil:
+		before = last.stop.replicas
+		due, last.stop = now < before && !last.stop.replaced, nil
+	case now > 0 && !last.depends:
+		due, last.depends = true, true
+	}
+	g.mu.Unlock()
+	if due && g.settings.OnReplicaCount != nil {
+		g.settings.OnReplicaCount(g.index, before, now)
+	}
+}

@@ -1,0 +1,219 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+// recountInterval is the time between two checks of a node's address.
+const recountInterval = 5 * time.Second
+
+// modeCheck is the mode of recount.lua for a check that counts. Its other mode is modeReadOnly.
+const modeCheck = "check"
+
+// Why the number of a node's servers does not fall.
+var (
+	errNoPlainAddress = errors.New("the node uses Sentinel or is a Redis Cluster")
+	errSilentReplica  = errors.New("a Redis replica fell silent, as in a partition")
+	errInterrupted    = errors.New("no client could confirm that they were removed, as after a" +
+		" partition, a power failure or 30 s without clients, or with Sentinel")
+	errOtherDataset = errors.New("it has restarted or was promoted without them")
+	errUnchecked    = errors.New("no client has checked its address yet")
+	errMinReplicas  = errors.New("min-replicas-to-write demands them")
+	errAddressMoved = errors.New("its address now leads to another server")
+)
+
+// An outlook says how the stop of a node without its majority ends.
+type outlook struct {
+	obstacle error         // why it does not end by itself; nil if it does
+	left     time.Duration // from readAt until it does
+	readAt   clock.Reading
+}
+
+// A recount checks the address of a node that lacks the majority of its servers, until the node
+// counts only those that are connected. recount.lua has the rules.
+type recount struct {
+	*env
+	node redisnode.Node
+	info *serverInfo
+
+	mu        sync.Mutex // guards the fields below
+	outlook   outlook    // zero if it is unknown
+	checkedAt clock.Reading
+	delay     time.Duration // from checkedAt until the next check
+	failure   error         // of the last check
+}
+
+// CheckServers does the periodic work for a node with Redis replicas. Call it at least every 10 s,
+// but not concurrently. It blocks until the node has answered or ctx ends. timeout limits a
+// handshake, and the node limits a new connection.
+func (g *Guard) CheckServers(ctx context.Context, timeout time.Duration) {
+	g.mu.Lock()
+	counted := !g.off && !g.replicas.trusted
+	lacking := g.lacksMajority()
+	// A backoff suspends the handshakes that record the majority, as during a long quarantine.
+	unrecorded := g.replicas.servers > 1 && g.refusal == nil &&
+		g.now().Mono-g.admittedAt >= recountInterval
+	g.mu.Unlock()
+	if !counted || !g.recount.isPossible() {
+		return
+	}
+	needsHandshake := unrecorded
+	if lacking {
+		needsHandshake = g.recount.checkIfDue(ctx, g.extraQuarantine())
+	}
+	if needsHandshake {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		_, _ = g.FullHandshake(ctx) // the next health check reports a failure
+	}
+}
+
+// lacksMajority reports whether too few servers were last seen connected, even if the node still
+// votes for replicaGrace. Called with g.mu held.
+func (g *Guard) lacksMajority() bool {
+	_, missing := g.refusal.(*missingReplicasError)
+	return missing || g.refusal == nil && 2*(1+g.replicas.connected) <= g.replicas.servers
+}
+
+// isPossible reports whether the node is behind a plain address.
+func (r *recount) isPossible() bool {
+	node, ok := r.node.(redisnode.Redialer)
+	return ok && node.HasPlainAddress()
+}
+
+// checkIfDue checks the address on a new connection, unless it has just done so. It reports whether
+// the node has the majority now. extra is the node's extraQuarantine.
+func (r *recount) checkIfDue(ctx context.Context, extra time.Duration) (done bool) {
+	r.mu.Lock()
+	due := r.checkedAt.IsZero() || r.now().Since(r.checkedAt) >= r.delay
+	r.mu.Unlock()
+	if !due {
+		return false
+	}
+	var reply script.RecountReply
+	check := func(ctx context.Context, node redisnode.Node) (err error) {
+		reply, err = r.ask(ctx, node, modeCheck, extra)
+		return err
+	}
+	err := r.node.(redisnode.Redialer).Redial(ctx, check)
+	delay := recountInterval
+	if reply.PhaseLeft > 0 {
+		delay = min(delay, reply.PhaseLeft)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.failure, r.checkedAt, r.delay = err, r.now(), delay
+	return reply.Letter == script.Done
+}
+
+// refresh reads the outlook from the node, unless it is recent. A failure leaves it as it is.
+func (r *recount) refresh(ctx context.Context, extra time.Duration) {
+	readAt := r.current().readAt
+	if r.isPossible() && (readAt.IsZero() || r.now().Since(readAt) >= 2*recountInterval) {
+		_, _ = r.ask(ctx, r.node, modeReadOnly, extra)
+	}
+}
+
+// ask sends INFO and recount.lua to a server, and stores the outlook. It sends no script, and
+// returns a zero reply, if INFO shows that no check can count.
+func (r *recount) ask(
+	ctx context.Context, node redisnode.Node, mode string, extra time.Duration,
+) (reply script.RecountReply, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("the node's client panicked: %v", p)
+		}
+	}()
+	server, err := node.Describe(ctx)
+	if err != nil {
+		return reply, err
+	}
+	if server.RunID != r.info.cached().details.RunID {
+		return reply, errAddressMoved
+	}
+	state := redisnode.ParseReplication(server.Info)
+	if obstacle := obstacleIn(server, state); obstacle != nil {
+		r.store(obstacle, 0)
+		return reply, nil
+	}
+	command := r.commands.Recount(mode, extra, state, originOf(server).process)
+	batch := redisnode.Batch{Calls: []redisnode.Call{{Command: command}}}
+	if err := node.Exec(ctx, &batch); err != nil {
+		return reply, err
+	}
+	if err := batch.Calls[0].Err; err != nil {
+		return reply, err
+	}
+	reply, err = script.ParseRecount(batch.Calls[0].Reply)
+	if err == nil {
+		r.store(r.obstacleOf(reply), reply.Left)
+	}
+	return reply, err
+}
+
+// obstacleIn returns why no check of this server counts, or nil.
+func obstacleIn(server redisnode.ServerInfo, state redisnode.Replication) error {
+	switch {
+	case state.Role != "master":
+		return errAddressMoved
+	case server.Cluster:
+		return errNoPlainAddress
+	case server.GoodReplicas < server.MinReplicas:
+		return errMinReplicas
+	case state.Silent:
+		return errSilentReplica
+	}
+	return nil
+}
+
+// obstacleOf returns why the node's record does not let the number fall, or nil.
+func (r *recount) obstacleOf(reply script.RecountReply) error {
+	switch {
+	case reply.Letter == script.Interrupted:
+		return errInterrupted
+	case reply.Letter == script.WrongDataset:
+		return errOtherDataset
+	case reply.Letter == script.Unchecked && r.settings.ReadOnly: // any other client will check
+		return errUnchecked
+	}
+	return nil
+}
+
+func (r *recount) store(obstacle error, left time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.outlook = outlook{obstacle: obstacle, left: left, readAt: r.now()}
+}
+
+// reset forgets the last stop.
+func (r *recount) reset() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.outlook, r.failure = outlook{}, nil
+}
+
+// current returns the last known outlook.
+func (r *recount) current() outlook {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	o := r.outlook
+	switch {
+	case !r.isPossible():
+		o.obstacle = errNoPlainAddress
+	case r.failure == errAddressMoved:
+		o.obstacle = errAddressMoved
+	case r.failure != nil && o.obstacle == errInterrupted:
+		o.obstacle = fmt.Errorf("checks on a new connection fail (%w)", r.failure)
+	case o.readAt.IsZero():
+		o.obstacle = errUnchecked
+	}
+	return o
+}

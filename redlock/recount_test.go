@@ -1,0 +1,237 @@
+package redlock_test
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// A node votes this long after its Redis replicas were removed. A client may take one health check
+// to notice that.
+const (
+	minRecount = 90*time.Second + promotedQuarantine
+	maxRecount = minRecount + 13*time.Second
+)
+
+// processAt returns a process with health checks, whose only node is at this address.
+func (f *fixture) processAt(address redisnode.Node, cfg redlock.Config) *process {
+	p := &process{machine: &machine{}, log: &logBuffer{}}
+	cfg.Logger = slog.New(slog.NewTextHandler(p.log, nil))
+	p.Client = openOn(f.T, cfg, []redisnode.Node{address}, p.machine)
+	return p
+}
+
+// A replicated is a voting primary with Redis replicas, and a process that uses it.
+type replicated struct {
+	*fixture
+	*process
+	primary *fakenode.Node
+	address *fakenode.Address
+}
+
+func withReplicas(t *testing.T, replicas int, test func(r *replicated)) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		r := &replicated{fixture: f, primary: f.nodes[0], address: f.nodes[0].Address()}
+		r.primary.ShowReplicas(replicas, 0)
+		r.process = f.processAt(r.address, redlock.Config{Prefix: "{shop}:"})
+		time.Sleep(time.Minute + time.Second)
+		f.wantErr(r.try())
+		test(r)
+	})
+}
+
+// try takes and releases a lock.
+func (r *replicated) try() error {
+	l, err := r.TryLock(r.Context(), "k")
+	if err != nil {
+		return err
+	}
+	return l.Unlock(r.Context())
+}
+
+// promote returns a promoted Redis replica with this many Redis replicas of its own.
+func (r *replicated) promote(replicas int) *fakenode.Node {
+	successor := fakenode.New("successor:6379")
+	successor.Demote(r.primary)
+	successor.Promote()
+	successor.ShowReplicas(replicas, 0)
+	return successor
+}
+
+// restartAt replaces the process by one that is connected to this server.
+func (r *replicated) restartAt(server *fakenode.Node) {
+	r.Close()
+	r.process = r.processAt(server.Address(), redlock.Config{Prefix: "{shop}:"})
+}
+
+// awaitVote tries a lock each second until it succeeds, for at most five minutes.
+func (r *replicated) awaitVote() {
+	for i := 0; i < 300 && r.try() != nil; i++ {
+		time.Sleep(time.Second)
+	}
+}
+
+// wantStop checks that a lock fails, and that its error, Nodes and the log contain the texts.
+func (r *replicated) wantStop(texts ...string) {
+	r.Helper()
+	err := r.wantNoVote(r.try())
+	for _, got := range []any{err, r.Nodes(r.Context())[0].Err, r.log} {
+		for _, want := range texts {
+			if !strings.Contains(fmt.Sprint(got), want) {
+				r.Errorf("got %v, want %q in it", got, want)
+			}
+		}
+	}
+}
+
+func (r *replicated) wantLogged(text string, times int) {
+	r.Helper()
+	if got := strings.Count(r.log.String(), text); got != times {
+		r.Errorf("logged %q %d times, want %d:\n%s", text, got, times, r.log)
+	}
+}
+
+func TestNodeVotesAgainAfterItsReplicasWereRemoved(t *testing.T) {
+	t.Parallel()
+	for name, remove := range map[string]func(*replicated){
+		"all":           func(r *replicated) { r.primary.ShowReplicas(0, 0) },
+		"all but one":   func(r *replicated) { r.primary.ShowReplicas(1, 1) },
+		"promoted half": func(r *replicated) { r.restartAt(r.promote(1)) },
+		"the client is idle": func(r *replicated) {
+			r.primary.ShowReplicas(0, 0)
+			time.Sleep(90 * time.Second)
+		},
+		"a deploy follows": func(r *replicated) {
+			r.primary.ShowReplicas(0, 0)
+			time.Sleep(time.Minute)
+			r.restartAt(r.primary)
+		},
+		"the backlog expires": func(r *replicated) {
+			r.primary.ShowReplicas(0, 0)
+			time.Sleep(time.Minute)
+			r.primary.ChangeReplicationID()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withReplicas(t, 3, func(r *replicated) {
+				began := time.Now()
+				remove(r)
+				time.Sleep(15 * time.Second)
+				r.awaitVote()
+				r.wantTook(began, minRecount, maxRecount)
+			})
+		})
+	}
+}
+
+func TestNodeKeepsCountingReplicasThatMayBeThePrimary(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name, why string
+		scene     func(*replicated)
+	}{
+		{"the address has moved", "ConnMaxLifetime", func(r *replicated) {
+			time.Sleep(80 * time.Second)
+			r.address.MoveTo(r.promote(1))
+		}},
+		{"a partition", "no client could confirm", func(r *replicated) {
+			r.primary.ShowSilentReplicas(2)
+			time.Sleep(55 * time.Second)
+			r.wantStop("fell silent")
+			r.primary.ShowSilentReplicas(0)
+		}},
+		{"no client ran", "30 s without clients", func(r *replicated) {
+			r.Close()
+			time.Sleep(31 * time.Second)
+			r.restartAt(r.primary)
+		}},
+		{"min-replicas-to-write", "CONFIG SET min-replicas-to-write 0", func(r *replicated) {
+			r.primary.ShowReplicas(0, 1)
+		}},
+		{"a promoted minority", "promoted without them", func(r *replicated) {
+			r.restartAt(r.promote(0))
+		}},
+		{"a restart", "has restarted", func(r *replicated) { r.primary.Restart() }},
+		{"Sentinel", "uses Sentinel", func(r *replicated) {
+			r.Close()
+			r.process = r.processAt(viaSentinel{r.primary.Address()}, redlock.Config{Prefix: "{shop}:"})
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			withReplicas(t, 2, func(r *replicated) {
+				r.primary.ShowReplicas(0, 0)
+				c.scene(r)
+				time.Sleep(2 * maxRecount)
+				r.wantStop(c.why)
+			})
+		})
+	}
+}
+
+type viaSentinel struct{ *fakenode.Address }
+
+func (viaSentinel) HasPlainAddress() bool { return false }
+
+func TestReturningReplicaEndsTheStopAndRestartsTheWait(t *testing.T) {
+	withReplicas(t, 1, func(r *replicated) {
+		r.primary.ShowReplicas(0, 0)
+		time.Sleep(minRecount - 5*time.Second)
+		r.primary.ShowReplicas(1, 0)
+		time.Sleep(2 * time.Second)
+		r.wantErr(r.try())
+
+		began := time.Now()
+		r.primary.ShowReplicas(0, 0)
+		time.Sleep(15 * time.Second)
+		r.awaitVote()
+		r.wantTook(began, minRecount, maxRecount)
+	})
+}
+
+// Callers keep the node's backoff running, which suspends the handshakes of the health check.
+func TestReplicaIsRemovedDuringALongQuarantine(t *testing.T) {
+	withReplicas(t, 1, func(r *replicated) {
+		r.Close()
+		r.primary.Flush()
+		r.process = r.processAt(r.primary.Address(), redlock.Config{MaxTTL: time.Minute})
+		time.Sleep(time.Second / 2)
+		for range 60 {
+			r.wantNoVote(r.try())
+			time.Sleep(time.Second)
+		}
+		r.primary.ShowReplicas(0, 0)
+		r.awaitVote()
+		r.wantErr(r.try())
+	})
+}
+
+func TestStopSaysWhenAndHowItEnds(t *testing.T) {
+	withReplicas(t, 1, func(r *replicated) {
+		r.primary.ShowReplicas(0, 0)
+		time.Sleep(30 * time.Second)
+		r.wantStop("its Redis replica does not answer", "resumes by itself in about 1m",
+			"`quorumlock admit -prefix '{shop}:' node0:6379`")
+		_, text, _ := strings.Cut(r.try().Error(), "in about ")
+		text, _, _ = strings.Cut(text, ".")
+		left, err := time.ParseDuration(text)
+		r.wantErr(err)
+		began := time.Now()
+		r.awaitVote()
+		r.wantTook(began, left-2*time.Second, left+3*time.Second)
+
+		time.Sleep(2 * time.Minute)
+		r.wantLogged(`INFO msg="redlock: node depends on its Redis replicas`, 1)
+		r.wantLogged(`node is missing Redis replicas" node=node0:6379 votes_at=`, 2)
+		r.wantLogged("quorum lost", 1)
+		r.wantLogged("redis_replicas_before=1 redis_replicas=0", 1)
+		r.wantLogged("quorum restored", 1)
+		r.wantLogged("lost its data", 0)
+	})
+}
