@@ -2,10 +2,12 @@ package quorum
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -41,16 +43,48 @@ func (a *attempt) finish(ctx context.Context) Outcome {
 
 // raise raises the nodes' fencing counters to the token. It succeeds if a majority of all nodes
 // still has our key and raises its counter.
+//
+// The winner of a race may need each of its voters. It waits only briefly for a silent minority,
+// because a new attempt can win the nodes that the losers have released.
 func (a *attempt) raise(ctx context.Context, fencing uint64) (bool, []NodeErr, error) {
-	e := a.engine()
-	r := &round{engine: e, kind: raiseKind}
-	timeout := a.requestDeadline() - e.group.Timestamp(time.Now())
+	e, began, stalled := a.engine(), time.Now(), make(chan struct{})
+	r := &round{engine: e, kind: raiseKind(sync.OnceFunc(func() { close(stalled) }))}
+	timeout := a.requestDeadline() - e.group.Timestamp(began)
 	cmd := e.commands.Raise(a.hold.name, a.hold.token, fencing)
-	if err := r.run(ctx, cmd, 1<<len(e.nodes)-1, 0, timeout); err != nil {
-		return false, nil, err
+	decided := r.start(ctx, cmd, 1<<len(e.nodes)-1, 0, timeout)
+	var impatient <-chan time.Time
+	for answered := stalled; ; {
+		select {
+		case <-decided:
+			tally, errs := r.result()
+			return tally.Ours >= e.Quorum(), errs, nil
+		case <-answered:
+			answered = nil
+			// A voter that is merely distant has taken as long for its vote.
+			took := e.settings.Clock.Now().Since(a.started)
+			if patience, limited := e.group.Patience(took); limited {
+				impatient = time.After(clock.TimerDelay(patience - time.Since(began)))
+			}
+		case <-impatient:
+			return false, e.timeoutErrs(r.unanswered()), nil
+		case <-ctx.Done():
+			return false, nil, ctx.Err()
+		case <-e.stopped:
+			return false, nil, ErrStopped
+		}
 	}
-	tally, errs := r.result()
-	return tally.Ours >= e.Quorum(), errs, nil
+}
+
+// raiseKind returns the kind of a raise. It calls stalled whenever a majority has answered without
+// deciding the outcome.
+func raiseKind(stalled func()) *roundKind {
+	return &roundKind{script.ParseRelease, func(t vote.Tally, nodes int) bool {
+		decided := majorityDecided(t, nodes)
+		if !decided && majorityAnswered(t, nodes) {
+			stalled()
+		}
+		return decided
+	}}
 }
 
 // fencing returns the largest fencing counter among the nodes that granted the lock, and whether a

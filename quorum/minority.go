@@ -12,23 +12,31 @@ import (
 // not decided. It limits nothing until begin has seen such a majority.
 type minorityWait struct {
 	began     time.Time        // zero until then
+	awaited   vote.Set         // the nodes that are worth the wait, if others are pending too
 	over      <-chan time.Time // fires when the pending nodes count as failed
 	splitEnds time.Time        // see endsSplit; zero: never
 }
 
-// begin starts the wait, if it has not begun and a majority has voted.
-func (w *minorityWait) begin(a *attempt) {
+// update starts the wait when a majority has voted. It ends the wait early when the only nodes left
+// were already slow or silent.
+func (w *minorityWait) update(a *attempt) {
 	a.hold.mu.Lock()
 	pending, ok := a.pendingMinority()
 	a.hold.mu.Unlock()
-	if !w.began.IsZero() || !ok {
-		return
+	switch {
+	case ok && w.began.IsZero():
+		w.begin(a, pending)
+	case w.awaited != 0 && pending != 0 && pending&w.awaited == 0:
+		w.awaited, w.over = 0, time.After(clock.TimerDelay(0))
 	}
+}
+
+func (w *minorityWait) begin(a *attempt, pending vote.Set) {
 	w.began = time.Now()
 	e := a.engine()
 	took := e.settings.Clock.Now().Mono - a.started.Mono
 	patience, limited := e.group.Patience(took)
-	// A node that was too slow last time gets no wait. If it has recovered, its vote still counts.
+	// A node that is known to be too slow gets no wait. If it has recovered, its vote still counts.
 	awaited := pending &^ e.group.SlowerThan(patience, pending)
 	wait, _ := e.group.MinorityWait(awaited, took)
 	if a.tick != nil { // a tick with little time left needs half of it for the next rounds
@@ -38,6 +46,9 @@ func (w *minorityWait) begin(a *attempt) {
 	}
 	if limited {
 		w.over, w.splitEnds = time.After(clock.TimerDelay(wait)), time.Now().Add(2*patience)
+		if awaited != pending {
+			w.awaited = awaited
+		}
 	}
 }
 

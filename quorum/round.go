@@ -180,7 +180,7 @@ func (r *round) Receive(req *member.Request, got member.Answer) {
 		r.missed |= 1 << req.Node()
 	}
 	var decided func(*round)
-	if r.tally.Pending == 0 || r.kind.enough(r.tally, len(r.answers)) && !r.mayShowLoss() {
+	if r.tally.Pending == 0 || r.kind.enough(r.netTally(), len(r.answers)) && !r.mayShowLoss() {
 		decided, r.decided = r.decided, nil
 	}
 	completes := r.tally.Pending == 0
@@ -204,6 +204,22 @@ func (r *round) Receive(req *member.Request, got member.Answer) {
 	if completes && r.complete != nil {
 		r.complete(r)
 	}
+}
+
+// netTally returns the tally, in which an awaited release ignores the keys of mere contenders: a
+// node that has not granted the lock has nothing to release. r.mu must be held.
+func (r *round) netTally() vote.Tally {
+	t := r.tally
+	if t.Rival == 0 || r.granted == 0 || t.Rival >= vote.Majority(len(r.answers)) {
+		return t
+	}
+	for i := range r.answers {
+		if (r.missed &^ r.granted).Has(i) && r.answers[i].letter() == script.OtherOwner {
+			t.Rival--
+			t.Nobody++
+		}
+	}
+	return t
 }
 
 // mayShowLoss reports whether a node has lost the key that it granted, and the pending answers
@@ -243,7 +259,7 @@ func (r *round) result() (vote.Tally, []NodeErr) {
 			errs = append(errs, NodeErr{Node: i, Err: err})
 		}
 	}
-	return r.tally, errs
+	return r.netTally(), errs
 }
 
 // conflicts returns how many nodes refused because of another claim's or leader's record.
@@ -324,7 +340,6 @@ type roundKind struct {
 var (
 	extendKind   = &roundKind{script.ParseExtend, holdDecided}
 	undoSwapKind = &roundKind{script.ParseExtend, never}
-	raiseKind    = &roundKind{script.ParseRelease, majorityDecided}
 	releaseKind  = &roundKind{script.ParseRelease, releaseDecided}
 	freeKind     = &roundKind{script.ParseRelease, never}
 	leaveKind    = &roundKind{script.ParseRelease, never}

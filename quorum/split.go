@@ -62,7 +62,7 @@ func (a *attempt) await(ctx context.Context, minority *minorityWait) (vote.Verdi
 				return vote.Split, nil
 			}
 		}
-		minority.begin(a)
+		minority.update(a)
 	}
 }
 

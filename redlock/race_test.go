@@ -94,3 +94,62 @@ func TestRepairAfterARaceDoesNotOutlastTheLock(t *testing.T) {
 		}
 	})
 }
+
+// nodeFailures are the two ways in which a node fails: with an error, and in silence.
+var nodeFailures = map[string]func(*fakenode.Node){
+	"down":    func(n *fakenode.Node) { n.Faults().Down(true) },
+	"cut off": func(n *fakenode.Node) { n.Faults().Partition(true) },
+}
+
+func TestRaceHasAWinnerIfAVoterFailsBeforeItStoresTheFencingToken(t *testing.T) {
+	t.Parallel()
+	const trip = 4 * time.Millisecond
+	for name, fail := range nodeFailures {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 3, func(f *fixture) {
+				u := f.userWithTrips(trip, trip, trip)
+				f.nodes[2].Set("order", "loser", trip)
+				ahead := time.Now().Add(time.Second).UnixMicro() // so that the voters disagree
+				f.nodes[1].SetHash("ql:h:order", map[string]string{"token": fmt.Sprint(ahead)}, time.Hour)
+				time.AfterFunc(trip*3/4, func() { fail(f.nodes[0]) })
+				began := time.Now()
+				f.mustLock(u, "order")
+				f.wantTook(began, 2*trip, redlock.DefaultNodeTimeout+10*trip)
+			})
+		})
+	}
+}
+
+func TestUnlockSucceedsIfAVoterFailsWhileAContenderHasAnotherNode(t *testing.T) {
+	t.Parallel()
+	const trip = 4 * time.Millisecond
+	for name, fail := range nodeFailures {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 3, func(f *fixture) {
+				f.nodes[2].Set("order", "contender", time.Minute)
+				l := f.mustLock(f.userWithTrips(trip, trip, 2*trip), "order")
+				fail(f.nodes[0])
+				began := time.Now()
+				f.wantErr(l.Unlock(f.Context()))
+				f.wantTook(began, trip, 4*trip)
+			})
+		})
+	}
+}
+
+// When the majority has answered, a healthy node is still pending beside the silent one.
+func TestSplitVoteOnFiveNodesDoesNotWaitForANodeThatIsKnownToBeSilent(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 5, func(f *fixture) {
+		const trip = 2 * time.Millisecond
+		u := f.userWithTrips(trip, trip, trip, 2*trip)
+		u.links[4].Faults().Partition(true)
+		f.mustLock(u, "earlier")
+		time.Sleep(time.Second)
+		f.nodes[2].Set("order", "one loser", 3*trip)
+		f.nodes[3].Set("order", "another loser", 3*trip)
+		began := time.Now()
+		f.mustLock(u, "order")
+		f.wantTook(began, 3*trip, 10*trip)
+	})
+}

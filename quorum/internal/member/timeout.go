@@ -33,10 +33,11 @@ func (g *Group) MinorityWait(
 	return 0, limited
 }
 
-// SlowerThan returns those of the nodes whose last batch took longer than limit.
+// SlowerThan returns those of the nodes whose last batch took longer than limit, or that have been
+// silent for longer.
 func (g *Group) SlowerThan(limit time.Duration, nodes vote.Set) (slow vote.Set) {
 	for i, m := range g.members {
-		if nodes.Has(i) && m.lastRoundTrip() > limit {
+		if nodes.Has(i) && max(m.lastRoundTrip(), m.silentFor()) > limit {
 			slow |= 1 << i
 		}
 	}
