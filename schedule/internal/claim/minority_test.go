@@ -192,3 +192,16 @@ func TestOwedClaimIsNotOutdatedByAnotherClaim(t *testing.T) {
 		}
 	})
 }
+
+// The first claim lock expires during the commit, which leaves a record on the nodes.
+func TestOwedTickIsNotTakenByItsOwnLateCommit(t *testing.T) {
+	withFixture(t, func(t *testing.T, f *fixture) {
+		f.connect(t)
+		f.delay(400 * ms)
+		f.a.HasCheckpoint = true
+		const late = false
+		if _, err := f.a.ClaimOwed(t.Context(), tickAt(time.Now()), 1, ledger.Runs{}, late); err != nil {
+			t.Errorf("got %v, want the tick", err)
+		}
+	})
+}
