@@ -16,7 +16,11 @@ func (scenario *Scenario) Run(counts *Counts, trace *seeded.Trace) []string {
 	if err != nil {
 		return []string{fmt.Sprintf("scenario %+v: %v", *scenario, err)}
 	}
-	cl.run()
+	if scenario.hasConditions() {
+		cl.runContest()
+	} else {
+		cl.run()
+	}
 	counts.Scenarios.Add(1)
 	counts.Events.Add(cl.events.Load())
 	for _, c := range cl.clients {
@@ -107,7 +111,7 @@ func (cl *cluster) checkNewClient() {
 // Counts records what happened in the scenarios, because a run in which nothing happened proves
 // nothing. It is safe for concurrent use.
 type Counts struct {
-	Scenarios, Events atomic.Int64
+	Scenarios, Failed, Events atomic.Int64
 
 	Wins, Held, NoQuorum, Canceled, Lost atomic.Int64 // results that callers got
 	Extends, Unlocks                     atomic.Int64 // successful calls

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -33,6 +34,8 @@ type Scenario struct {
 
 	// Slowness, if set, is the only fault, and the clients must then make progress.
 	Slowness Slowness
+	// Conditions, if set, replace the faults and the random calls; see NewProgressScenario.
+	Conditions seeded.Conditions
 }
 
 // Stream numbers for rand.PCG. Each part of a scenario has its own stream, so that the parts do not

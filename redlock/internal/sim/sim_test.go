@@ -48,6 +48,16 @@ func TestSlowness(t *testing.T) {
 	runScenarios(t, n, func(i uint64) *Scenario { return NewSlowScenario(first + i) })
 }
 
+// TestProgress checks that each race has a winner, each waiter gets its turn and no lock is lost,
+// while a majority answers. QUORUMLOCK_SCHEDULES and QUORUMLOCK_SEED apply.
+func TestProgress(t *testing.T) {
+	n := seeded.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](100, 10))
+	first := seeded.Number(t, "QUORUMLOCK_SEED", 1)
+	got := runScenarios(t, n, func(i uint64) *Scenario { return NewProgressScenario(first + i) })
+	t.Logf("seeds=%d failed=%d; calls=%d locks won=%d lost=%d", n, got.Failed.Load(),
+		got.Events.Load(), got.Wins.Load(), got.Lost.Load())
+}
+
 // runSeeds runs n scenarios and stops at the first failure. It runs several at a time, because each
 // often waits for its own goroutines.
 func runSeeds(t *testing.T, n uint64, seed func(i uint64) uint64) {
@@ -70,8 +80,9 @@ func runScenarios(t *testing.T, n uint64, scenario func(i uint64) *Scenario) *Co
 					return
 				}
 				if lines := runScenario(t, scenario(i), &counts); lines != nil {
-					failed.Store(true)
-					t.Errorf("the scenario of QUORUMLOCK_REPEAT=%d failed; %s",
+					counts.Failed.Add(1)
+					failed.Store(!scenario(i).hasConditions()) // TestProgress counts its failures
+					t.Errorf("the scenario of QUORUMLOCK_SEED=%d failed; %s",
 						scenario(i).Seed, strings.Join(lines, "\n"))
 				}
 			}

@@ -79,9 +79,12 @@ func delayBothWays(f *fakenode.Faults, delay func() time.Duration) {
 	f.DelayReplies(delay)
 }
 
-// requireProgress records err as a violation if slowness is the only fault.
+// mustProgress reports whether a majority of the nodes always answers.
+func (s *Scenario) mustProgress() bool { return s.Slowness != 0 || s.hasConditions() }
+
+// requireProgress records err as a violation if a majority always answers.
 func (cl *cluster) requireProgress(actorID, what string, err error) {
-	if cl.Slowness != 0 && err != nil {
-		cl.checker.violation("%s: %s, although nothing has failed: %v", actorID, what, err)
+	if cl.mustProgress() && err != nil {
+		cl.checker.violation("%s: %s, although a majority answers: %v", actorID, what, err)
 	}
 }

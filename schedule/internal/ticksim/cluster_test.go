@@ -55,6 +55,9 @@ func (sc *scenario) run(counts *counts, trace *seeded.Trace) []string {
 		over: make(chan struct{}), emptied: make(chan struct{}, 1)}
 	cl.checker = newChecker(cl)
 	time.Sleep(time.Until(sc.start.Add(-warmUp - 17*time.Second)))
+	if sc.mix != nil {
+		return cl.runMix()
+	}
 	for _, s := range cl.outages {
 		trace.Printf("network", "will fail from %v to %v", s.from.UTC(), s.to.UTC())
 	}

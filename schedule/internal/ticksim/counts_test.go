@@ -21,6 +21,8 @@ type counts struct {
 	nodesFailed, nodesLostData    atomic.Int64
 	duePaused, canceled           atomic.Int64
 
+	failedSimulations, excusedSimulations atomic.Int64
+
 	mu      sync.Mutex // guards the fields below
 	reasons map[string]int
 	excuses map[string]int         // by excuse.what

@@ -63,6 +63,11 @@
 // nodes. It excuses nothing. Each tick of a minutely job runs. Each tick of a job every second
 // runs, or is skipped or reported while the slowness lasts.
 //
+// TestProgress combines harmless conditions (see seeded.Conditions) with one to 300 jobs that are
+// due together: under an Elector with and without takeover, a bound Locker, a Scheduler, a Source
+// and WithExactlyOnce. Each tick must run once, and no lock may be lost. Its two excuses need a
+// deploy that stops a replica during its claim, and fewer than 1 % of the seeds may use them.
+//
 // A checker accepts a deviation only with an excuse from excuses_test.go, which names an assumption
 // or a limit in docs/guarantees.md. testdata has each test's usual share of each excuse, and a run
 // fails if a share doubles. QUORUMLOCK_TICK_RECORD=1 stores the shares of a run instead.

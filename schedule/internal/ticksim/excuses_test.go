@@ -51,6 +51,13 @@ var (
 		mayBeSkipped)
 )
 
+// The only excuses of TestProgress. Both need a deploy that stops a replica during its claim.
+var (
+	allStopped = newExcuse("not run: each Locker that had the tick was stopped", mayBeMissed)
+	halfCommit = newExcuse("not run: a node failed during the commit of a replica that was stopped",
+		mayBeLost)
+)
+
 // Why a report is missing, late or wrong.
 var (
 	noResultPromised = newExcuse("unreported: a run that promised no result", bestEffort)

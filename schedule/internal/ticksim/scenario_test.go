@@ -46,6 +46,7 @@ type scenario struct {
 	waiting   bool          // ticks wait for long runs; see wait_test.go
 	evicts    string        // the nodes' maxmemory-policy, if they evict; see eviction_test.go
 	slow      slowness      // the only fault, if it is set; see slow_test.go
+	mix       *mix          // replaces the jobs and faults, if it is set; see progress_test.go
 
 	checkpointed bool // all jobs have WithExactlyOnce; see once_test.go
 }

@@ -37,7 +37,13 @@ func runOnDeepStack(m *testing.M, levels int) byte {
 // seedsOf returns which seeds to run. many is their default number, except under -short.
 func seedsOf(t *testing.T, many uint64) (first, seeds uint64) {
 	t.Helper()
-	if os.Getenv("QUORUMLOCK_TICK_SEED") != "" || testing.Short() {
+	return seedsOrDefault(t, long.Size(many, 1))
+}
+
+// seedsOrDefault returns the seeds that the environment selects, or else the first many.
+func seedsOrDefault(t *testing.T, many uint64) (first, seeds uint64) {
+	t.Helper()
+	if os.Getenv("QUORUMLOCK_TICK_SEED") != "" {
 		many = 1
 	}
 	return seeded.Number(t, "QUORUMLOCK_TICK_SEED", 1), seeded.Number(t, "QUORUMLOCK_TICK_SEEDS", many)
@@ -52,6 +58,14 @@ func (sc *scenario) variables() string {
 		return fmt.Sprintf("QUORUMLOCK_TICK_SEED=%d QUORUMLOCK_TICK_DAYS=1", sc.seed)
 	}
 	return fmt.Sprintf("QUORUMLOCK_TICK_SEED=%d", sc.seed)
+}
+
+// describe returns the parameters of the scenario.
+func (sc *scenario) describe() string {
+	if sc.mix != nil {
+		return fmt.Sprintf("%+v", *sc.mix)
+	}
+	return fmt.Sprintf("%+v", *sc)
 }
 
 // TestTicks checks the guarantees under random faults. By default it simulates 90 minutes around
@@ -149,9 +163,19 @@ func TestOperator(t *testing.T) {
 	}
 }
 
-// simulateAll runs the scenarios, one per processor at a time. It stops at the first failure,
-// except in a long run, which should show all failing seeds.
+// simulateAll runs the scenarios, logs their totals, and checks the shares of their excuses.
 func simulateAll(t *testing.T, scenarios []*scenario) *counts {
+	t.Helper()
+	began := time.Now()
+	got := simulateEach(t, scenarios)
+	t.Logf("%v\n%v", time.Since(began).Round(time.Millisecond), got)
+	checkShares(t, shares{Due: got.due.Load(), Excused: got.excuses})
+	return got
+}
+
+// simulateEach runs the scenarios, one per processor at a time. It stops at the first failure,
+// except in a long run and for mixes, which should show all failing seeds.
+func simulateEach(t *testing.T, scenarios []*scenario) *counts {
 	t.Helper()
 	var got counts
 	var next atomic.Int64
@@ -166,9 +190,10 @@ func simulateAll(t *testing.T, scenarios []*scenario) *counts {
 					return
 				}
 				if lines := simulate(t, scenarios[i], &got); lines != nil {
-					failed.Store(!wholeDays() && !recordsShares())
-					t.Errorf("the scenario of %s failed: %+v\n%s", scenarios[i].variables(),
-						*scenarios[i], strings.Join(lines, "\n"))
+					got.failedSimulations.Add(1)
+					failed.Store(!wholeDays() && !recordsShares() && scenarios[i].mix == nil)
+					t.Errorf("the scenario of %s failed: %s\n%s", scenarios[i].variables(),
+						scenarios[i].describe(), strings.Join(lines, "\n"))
 				}
 				if done := i + 1; done%50 == 0 {
 					t.Logf("%d of %d simulations, %v", done, len(scenarios), time.Since(began).Round(time.Second))
@@ -177,8 +202,6 @@ func simulateAll(t *testing.T, scenarios []*scenario) *counts {
 		})
 	}
 	workers.Wait()
-	t.Logf("%v\n%v", time.Since(began).Round(time.Millisecond), &got)
-	checkShares(t, shares{Due: got.due.Load(), Excused: got.excuses})
 	return &got
 }
 

@@ -1,0 +1,174 @@
+package ticksim
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
+	"github.com/quorumlock/quorumlock/internal/testing/seeded"
+	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
+	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
+)
+
+// TestProgress checks that each tick runs once while a majority answers and no replica crashes. It
+// takes the same environment variables for its seeds as TestTicks.
+func TestProgress(t *testing.T) {
+	t.Parallel()
+	first, seeds := seedsOrDefault(t, long.Size[uint64](120, 12))
+	var scenarios []*scenario
+	for i := range seeds {
+		scenarios = append(scenarios, newProgressScenario(first+i))
+	}
+	got := simulateEach(t, scenarios)
+	excused := got.excusedSimulations.Load()
+	if excused > 3 && 100*excused >= int64(seeds) { // a short run can have a few by chance
+		t.Errorf("%d of %d seeds needed an excuse, want less than 1 %%", excused, seeds)
+	}
+	t.Logf("seeds=%d failed=%d excused=%d; ticks due=%d not run=%d all-stopped=%d half-commit=%d",
+		seeds, got.failedSimulations.Load(), excused, got.due.Load(), got.missed.Load(),
+		got.excuses[allStopped.what], got.excuses[halfCommit.what])
+}
+
+// A use is a way in which a service runs its jobs.
+type use string
+
+const (
+	useElector     use = "Elector"
+	useTakeover    use = "Elector with takeover"
+	useLocker      use = "bound Locker"
+	useScheduler   use = "Scheduler"
+	useSource      use = "Source"
+	useExactlyOnce use = "exactly once"
+)
+
+// A mix is a service whose jobs are all due together, under harmless conditions.
+type mix struct {
+	Use   use
+	Jobs  int
+	Every time.Duration
+	seeded.Conditions
+}
+
+const progressStream = 9000
+
+// newProgressScenario returns the scenario of a seed. Any six consecutive seeds have each use.
+func newProgressScenario(seed uint64) *scenario {
+	sc := &scenario{seed: seed, start: noonsBeforeClockChange[0], faultFree: true}
+	r := sc.rand(scenarioStream)
+	uses := []use{useElector, useTakeover, useLocker, useScheduler, useSource, useExactlyOnce}
+	m := &mix{Use: uses[seed%6], Jobs: pick(r, 1, 1, 3, 12), Every: 10 * time.Second,
+		Conditions: seeded.NewConditions(r)}
+	if r.IntN(30) == 0 {
+		m.Jobs = 100 + r.IntN(200)
+	}
+	switch {
+	case m.Deploy && m.Use == useElector: // it does not run a tick that is due between two leaders
+		m.Every, m.DeployOnset = time.Minute, m.DeployOnset+10*time.Second
+	case m.Deploy && m.Use == useTakeover: // the least for which it promises to survive a deploy
+		m.Every = 30 * time.Second
+	case m.Jobs >= 100 && m.Slowdown > 0: // a shorter interval would shorten Grace
+		m.Every = 30 * time.Second
+	case m.Jobs <= 3 && m.Round() < 50*time.Millisecond:
+		m.Every = pick(r, time.Second, m.Every)
+	}
+	sc.mix, sc.replicas, sc.nodes = m, m.Replicas, len(m.Trips)
+	return sc
+}
+
+func (m *mix) jobNames() (names []string) {
+	for i := range m.Jobs {
+		names = append(names, fmt.Sprint("job-", i))
+	}
+	return names
+}
+
+// A mixedService runs a mix on a cluster. The conditions worsen around the tick at the scenario's
+// start.
+type mixedService struct {
+	*cluster
+	progress *progressChecker
+	store    checkpointtest.Store
+	running  []*mixedReplica
+	started  int // replicas
+}
+
+// runMix simulates a scenario with a mix, and returns all violations.
+func (cl *cluster) runMix() []string {
+	m, r := cl.mix, cl.rand(progressStream)
+	cl.trace.Printf("scenario", "%s", cl.describe())
+	span := max(m.Every, seeded.MaxLead)
+	due := ticktest.Every(m.Every, cl.start.Add(-span-1), cl.start.Add(span))
+	s := &mixedService{cluster: cl, progress: newProgressChecker(cl, due)}
+	for i := range m.Trips {
+		n := fakenode.New(fmt.Sprintf("node-%d:6379", i))
+		n.OnExecuted(s.progress.onExecuted)
+		cl.nodes = append(cl.nodes, n)
+	}
+	m.Prepare(r, cl.nodes)
+	s.admitNodes()
+
+	time.Sleep(time.Until(due[0].Add(-between(r, 3*time.Second, 5*time.Second))))
+	for range m.Replicas {
+		s.running = append(s.running, s.startReplica())
+	}
+	cl.background.Go(func() {
+		time.Sleep(time.Until(cl.start.Add(m.Onset)))
+		m.Worsen(r, cl.nodes, cl.trace, cl.over)
+	})
+	if m.Deploy {
+		s.deploy()
+	}
+	s.awaitTicks(due[len(due)-1])
+	s.stop()
+	return s.progress.check()
+}
+
+// admitNodes ends the quarantine of the new nodes.
+func (s *mixedService) admitNodes() {
+	client := s.connect("operator", &skewedClock{})
+	defer client.Close()
+	if err := client.Admit(context.Background()); err != nil {
+		panic(err)
+	}
+}
+
+// deploy replaces one replica after the other.
+func (s *mixedService) deploy() {
+	time.Sleep(time.Until(s.start.Add(s.mix.DeployOnset)))
+	for i, old := range s.running {
+		s.running[i] = s.startReplica()
+		time.Sleep(seeded.DeployOverlap)
+		s.progress.onReplaced(old.name)
+		old.stop()
+	}
+}
+
+// awaitTicks waits until all ticks up to the last have run, or are overdue. It leaves the other
+// replicas time to repeat one.
+func (s *mixedService) awaitTicks(last time.Time) {
+	deadline := last.Add(min(s.mix.Every, grace))
+	if s.mix.Use == useExactlyOnce { // its ticks have no Grace, and only a few run at a time
+		deadline = last.Add(grace + time.Duration(s.mix.Jobs)*4*(s.mix.Round()+mixedRunTime))
+	}
+	time.Sleep(time.Until(last))
+	for len(s.progress.notRun()) > 0 && time.Now().Before(deadline) {
+		time.Sleep(time.Second)
+	}
+	time.Sleep(1500 * time.Millisecond)
+}
+
+// stop ends the replicas and the faults.
+func (s *mixedService) stop() {
+	var stopping sync.WaitGroup
+	for _, r := range s.running {
+		stopping.Go(r.stop)
+	}
+	stopping.Wait()
+	close(s.over)
+	s.background.Wait()
+	time.Sleep(time.Minute) // until all messages have arrived
+}

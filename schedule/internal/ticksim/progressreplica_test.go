@@ -1,0 +1,196 @@
+package ticksim
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+	"github.com/jonboulle/clockwork"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
+)
+
+// mixedRunTime is how long each run of a mix takes.
+const mixedRunTime = 50 * time.Millisecond
+
+// A mixedReplica is a process of a mixedService. It uses the library as the guides do, with the
+// default options.
+type mixedReplica struct {
+	service *mixedService
+	name    string
+	skew    time.Duration
+	client  *redlock.Client
+
+	scheduler *schedule.Scheduler // nil if the replica has its own gocron scheduler
+	gocron    gocron.Scheduler
+	elector   *schedule.Elector
+	locker    *schedule.Locker
+	granted   sync.Map // by job: the tick that gocron may now run, which it does not pass to the task
+}
+
+func (s *mixedService) connect(name string, clk *skewedClock) *redlock.Client {
+	var nodes []redisnode.Node
+	for _, n := range s.nodes {
+		nodes = append(nodes, n.Link())
+	}
+	cfg := redlock.Config{Identity: name, TTL: s.mix.TTL, Logger: s.trace.Logger(name),
+		Observer: &redlock.Observer{Lost: func(e redlock.Event) {
+			s.progress.Errorf("%s lost the lock %s: %v", name, e.Name, e.Err)
+		}}}
+	return newClient(cfg, nodes, clk)
+}
+
+func (s *mixedService) startReplica() *mixedReplica {
+	s.started++
+	r := &mixedReplica{service: s, name: fmt.Sprint("r", s.started),
+		skew: s.mix.Skew(s.rand(progressStream + uint64(s.started)))}
+	s.trace.Printf(r.name, "starts with a clock offset of %v", r.skew)
+	clk := &skewedClock{}
+	clk.offset.Store(int64(r.skew))
+	r.client = s.connect(r.name, clk)
+	switch s.mix.Use {
+	case useElector:
+		r.startElector()
+	case useTakeover:
+		r.startElector(schedule.WithTakeover(30 * time.Second))
+	case useLocker:
+		r.locker = orPanic(schedule.NewLocker(r.client))
+		r.startGocron(gocron.WithDistributedLocker(r))
+	case useScheduler:
+		r.startScheduler(r.jobs())
+	case useSource:
+		r.startScheduler(nil, schedule.WithSource(r.load, time.Minute))
+	case useExactlyOnce:
+		r.startScheduler(r.jobs(), schedule.WithCheckpoints(&s.store))
+	}
+	return r
+}
+
+// jobs returns the jobs with the given names, or all jobs.
+func (r *mixedReplica) jobs(names ...string) (jobs []schedule.Job) {
+	m := r.service.mix
+	if len(names) == 0 {
+		names = m.jobNames()
+	}
+	j := schedule.Job{When: gocron.CronJob("* * * * *", false), Run: r.run}
+	if m.Every < time.Minute {
+		j.When = gocron.CronJob(fmt.Sprintf("*/%d * * * * *", m.Every/time.Second), true)
+	}
+	if m.Use == useExactlyOnce {
+		j.Run, j.Options = r.runInTransaction, []schedule.JobOption{schedule.WithExactlyOnce()}
+	}
+	for _, name := range names {
+		j.Name = name
+		jobs = append(jobs, j)
+	}
+	return jobs
+}
+
+// load is the replica's Source.
+func (r *mixedReplica) load(_ context.Context, names ...string) ([]schedule.Job, error) {
+	time.Sleep(2 * time.Millisecond)
+	return r.jobs(names...), nil
+}
+
+func (r *mixedReplica) run(_ context.Context, tick schedule.Tick) error {
+	r.service.progress.onRun(r.name, tick)
+	time.Sleep(mixedRunTime)
+	return nil
+}
+
+func (r *mixedReplica) runInTransaction(ctx context.Context, tick schedule.Tick) error {
+	time.Sleep(mixedRunTime)
+	return checkpointtest.OnCommit(ctx, func() { r.service.progress.onRun(r.name, tick) })
+}
+
+func (r *mixedReplica) startScheduler(jobs []schedule.Job, opts ...schedule.Option) {
+	r.scheduler = orPanic(schedule.New(r.client, opts...))
+	for _, j := range jobs {
+		orPanic(r.scheduler.Add(j.Name, j.When, j.Run, j.Options...))
+	}
+	r.scheduler.Start()
+}
+
+func (r *mixedReplica) startElector(opts ...schedule.ElectorOption) {
+	r.elector = orPanic(schedule.NewElector(r.client, "cron", opts...))
+	r.startGocron(gocron.WithDistributedElector(r))
+}
+
+type jobNameKey struct{}
+
+func (r *mixedReplica) startGocron(hook gocron.SchedulerOption) {
+	r.gocron = orPanic(gocron.NewScheduler(hook, gocron.WithLocation(time.UTC),
+		gocron.WithClock(offsetClock{clockwork.NewRealClock(), r.skew})))
+	for _, j := range r.jobs() {
+		task := gocron.NewTask(func(ctx context.Context) error {
+			tick, _ := r.granted.Load(j.Name)
+			return j.Run(ctx, tick.(schedule.Tick))
+		})
+		orPanic(r.gocron.NewJob(j.When, task, gocron.WithName(j.Name),
+			gocron.WithContext(context.WithValue(context.Background(), jobNameKey{}, j.Name))))
+	}
+	if r.locker != nil {
+		if err := r.locker.Bind(r.gocron); err != nil {
+			panic(err)
+		}
+	}
+	r.gocron.Start()
+}
+
+// IsLeader passes gocron's question on to the Elector.
+func (r *mixedReplica) IsLeader(ctx context.Context) error {
+	tick := r.dueTick(ctx.Value(jobNameKey{}).(string))
+	err := r.elector.IsLeader(ctx)
+	r.recordAnswer(ctx, tick, err)
+	return err
+}
+
+// Lock passes gocron's question on to the Locker.
+func (r *mixedReplica) Lock(ctx context.Context, job string) (gocron.Lock, error) {
+	tick := r.dueTick(job)
+	lock, err := r.locker.Lock(ctx, job)
+	r.recordAnswer(ctx, tick, err)
+	return lock, err
+}
+
+func (r *mixedReplica) dueTick(job string) schedule.Tick {
+	return schedule.Tick{Job: job, At: time.Now().Add(r.skew).Truncate(r.service.mix.Every)}
+}
+
+func (r *mixedReplica) recordAnswer(ctx context.Context, tick schedule.Tick, err error) {
+	if err == nil {
+		r.granted.Store(tick.Job, tick)
+	}
+	r.service.progress.onAnswer(tick, hookAnswer{by: r.name, err: err, stopped: ctx.Err() != nil})
+}
+
+// stop shuts the replica down cleanly.
+func (r *mixedReplica) stop() {
+	r.service.trace.Printf(r.name, "stops")
+	if r.elector != nil {
+		_ = r.elector.Close()
+	}
+	if r.scheduler != nil {
+		_ = r.scheduler.Shutdown(context.Background())
+	} else {
+		_ = r.gocron.Shutdown()
+	}
+	_ = r.client.Close()
+}
+
+// An offsetClock is a wrong clock for gocron.
+type offsetClock struct {
+	clockwork.Clock
+	offset time.Duration
+}
+
+func (c offsetClock) Now() time.Time { return time.Now().Add(c.offset) }
+
+func (c offsetClock) AfterFunc(d time.Duration, fire func()) clockwork.Timer {
+	return c.Clock.AfterFunc(d+time.Microsecond, fire) // gocron repeats a tick that is not past
+}
