@@ -37,7 +37,7 @@ type connection struct {
 // errIdleClosed reports that a connection was closed while it was idle. Nothing was sent.
 var errIdleClosed = errors.New("connection closed")
 
-// openConnection blocks until the node has answered on a new connection, and has let it log in.
+// openConnection blocks until the node has answered on a new connection.
 func openConnection(ctx context.Context, options redis.Options) (*connection, error) {
 	netConn, err := options.Dialer(ctx, options.Network, options.Addr)
 	if failed, ok := netConn.(failedConn); ok {
@@ -74,7 +74,7 @@ func (c *connection) startClient(ctx context.Context, options redis.Options) err
 	c.client = redis.NewClient(&options)
 	c.pipe = c.client.Pipeline()
 	err := c.client.Ping(ctx).Err()
-	if err != nil && (greetedAt.IsZero() || !IsErrorReply(err) || HasCode(err, "NOAUTH")) {
+	if err != nil && (greetedAt.IsZero() || !IsErrorReply(err)) {
 		return err
 	}
 	c.pingErr, c.rtt = err, time.Since(greetedAt) // an ACL may forbid PING
@@ -90,6 +90,9 @@ func (c *connection) restartClient(ctx context.Context, options redis.Options) e
 	options.Username, options.Password, options.DB = "", "", 0
 	return c.startClient(ctx, options)
 }
+
+// isLoggedIn reports false if the server wants a password, and the address has none.
+func (c *connection) isLoggedIn() bool { return !HasCode(c.pingErr, "NOAUTH") }
 
 func (c *connection) close() {
 	c.wire.Conn.Close()

@@ -44,9 +44,9 @@ const (
 //
 //  1. A connection is closed at once if it is broken, or leads to a server that has been demoted.
 //  2. A connection is in doubt if its call has left without the reply, canceled or timed out. If
-//     the reply is overdue, so are those that have been idle since the call began, because a gateway
-//     may have dropped them all. They carry no call, and are pinged. Each returns if it answers, and
-//     is closed if a new connection answers first, or after maxDoubt.
+//     the reply is overdue, so are those that have been idle since the call began, because a
+//     gateway may have dropped them all. They carry no call, and are pinged. Each returns if it
+//     answers, and is closed if a new connection answers first, or after maxDoubt.
 //  3. All connections are replaced after maxConnectionAge, and when the server refuses a probe,
 //     because the address may have moved. If no new connection works, the old ones stay, and the
 //     pool has a warning.
@@ -70,6 +70,7 @@ type pool struct {
 	waiting    []chan *connection   // the calls that need a connection, oldest first
 	generation int                  // connections of earlier generations are not reused
 	addedAt    time.Time            // of the newest connection
+	loggedIn   bool                 // the newest connection is
 	takenAt    time.Time            // when a call last got a connection
 	dials      dialState
 	renewal    renewalState
@@ -92,7 +93,7 @@ func newPool(replyTimeout, connectTimeout time.Duration, onConnect func()) *pool
 
 // add takes in a new connection, which succeeds those in doubt. Called with p.mu held.
 func (p *pool) add(conn *connection) {
-	p.addedAt = time.Now()
+	p.addedAt, p.loggedIn = time.Now(), conn.isLoggedIn()
 	if p.open == len(p.doubted) {
 		p.restartAge()
 	}

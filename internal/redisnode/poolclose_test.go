@@ -16,7 +16,7 @@ func TestClosingThePoolEndsAWaitingProbe(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPool(time.Minute, time.Minute, func() {})
-		p.dials.running, p.dials.startedAt = 1, time.Now()
+		p.dials.running = MaxBatches
 		time.AfterFunc(time.Second, p.cancel)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()

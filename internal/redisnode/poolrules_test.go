@@ -55,6 +55,32 @@ func TestConnectionsWithoutSuccessorsStayAndWarnOnce(t *testing.T) {
 	})
 }
 
+func TestAClientThatNeverHadThePasswordStaysConnected(t *testing.T) {
+	t.Parallel()
+	withPipeServer(t, 0, func(s *pipeServer) {
+		s.locked(func() { s.refusal = "NOAUTH Authentication required." })
+		if _, err := s.call(s.within(pipeTimeout), "name"); !HasCode(err, "NOAUTH") {
+			s.t.Errorf("got %v, want NOAUTH", err)
+		}
+		s.wantOpen(1)
+		if err := s.node.TakeConnectErr(); err != nil {
+			s.t.Errorf("got the warning %v, want none, because no connection works", err)
+		}
+	})
+}
+
+func TestAProbeBesideAnotherDialLearnsOfTheRefusal(t *testing.T) {
+	t.Parallel()
+	withPipeServer(t, 0, func(s *pipeServer) {
+		s.locked(func() { s.password = "second" })
+		go s.call(s.within(pipeTimeout), "name")
+		time.Sleep(pipeTrip)
+		if err := s.node.Exec(s.within(pipeTimeout), &Batch{}); !HasCode(err, "WRONGPASS") {
+			s.t.Errorf("got %v, want WRONGPASS", err)
+		}
+	})
+}
+
 func TestCallsShareTheLastConnection(t *testing.T) {
 	t.Parallel()
 	withoutNewConnections(t, 1, func(s *pipeServer) { s.burst(2 * MaxBatches) })

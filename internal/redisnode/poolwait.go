@@ -17,7 +17,7 @@ import (
 // a call takes whichever connection is ready first. If go-redis connected on behalf of a call, the
 // attempt would be canceled at the call's deadline, and the next call would start over.
 
-// redialDelay is the pause after a failed dial, while calls can wait for other connections.
+// redialDelay is how long a waiting call pauses if its dial has failed or could not start.
 const redialDelay = 100 * time.Millisecond
 
 // dialState is what a pool knows about the dials that calls have started.
@@ -48,11 +48,16 @@ func (p *pool) get(ctx context.Context, probing bool) (*connection, error) {
 }
 
 // await dials, and blocks until ready has a connection or none can be expected.
-func (p *pool) await(ctx context.Context, ready chan *connection, probing bool) (*connection, error) {
+func (p *pool) await(
+	ctx context.Context, ready chan *connection, probing bool,
+) (*connection, error) {
 	requestedAt := time.Now()
 	failed := p.startDial(probing)
-	var redial <-chan time.Time
 	for {
+		var redial <-chan time.Time
+		if failed == nil { // the call has no dial of its own
+			redial = time.After(redialDelay)
+		}
 		select {
 		case conn := <-ready:
 			// The connection may have been made for an earlier call, and across a stall of this
@@ -68,7 +73,7 @@ func (p *pool) await(ctx context.Context, ready chan *connection, probing bool) 
 			if probing || !p.expectsConnection() {
 				return nil, err
 			}
-			redial = time.After(redialDelay)
+			failed = nil
 		case <-redial:
 			failed = p.startDial(probing)
 		case <-p.lifetime.Done():
@@ -97,15 +102,15 @@ func (p *pool) expectsConnection() bool {
 	return p.open > 0 && time.Since(p.takenAt) < p.replyTimeout
 }
 
-// startDial dials in the background, unless enough dials are running or one has just failed. The
-// result receives the error, if there is one.
+// startDial dials in the background, and returns a channel for the error. It repeats the error of a
+// dial that has just failed, and returns nil if enough dials are running.
 func (p *pool) startDial(probing bool) <-chan error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	d, failed := &p.dials, make(chan error, 1)
 	switch {
-	case d.running >= MaxBatches:
-	case probing && d.running > 0 && time.Since(d.startedAt) < ProbeInterval:
+	case d.running >= MaxBatches, probing && d.running > 0 && time.Since(d.startedAt) < ProbeInterval:
+		return nil
 	case d.err != nil && p.open > len(p.doubted) && time.Since(d.endedAt) < redialDelay:
 		failed <- d.err
 	default:
@@ -140,11 +145,24 @@ func (p *pool) dial(failed chan<- error) {
 	failed <- err
 }
 
-// connect returns a new connection that is not part of the pool.
+// connect returns a new connection that is not part of the pool. One that is not logged in will do
+// only if the pool has no better: its error replies then show a node that is reachable.
 func (p *pool) connect(ctx context.Context) (*connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
-	return openConnection(ctx, p.options)
+	conn, err := openConnection(ctx, p.options)
+	if err == nil && !conn.isLoggedIn() && p.isLoggedIn() {
+		conn.close()
+		return nil, conn.pingErr
+	}
+	return conn, err
+}
+
+// isLoggedIn reports whether the pool has a connection that is logged in.
+func (p *pool) isLoggedIn() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.open > 0 && p.loggedIn
 }
 
 // stillConnecting returns the error for a dial that is still in progress.
