@@ -26,6 +26,7 @@ func TestSuitesPrintTheirTables(t *testing.T) {
 		"handoff":  {run{rounds: 1, duration: moment, only: "1+1"}, "1+1, 1-20 ms bsm/redislock"},
 		"election": {run{rounds: 5}, "20 quorumlock 0 0"},
 		"tick":     {run{replicas: 1, duration: 5 * time.Second}, "messages/tick 1"},
+		"burst":    {run{rounds: 1, jobs: 3, only: "1 ms"}, "3 jobs, 1 ms Scheduler 3"},
 		"idle":     {run{duration: moment}, "10 jobs on 3 replicas"},
 		"fleet":    {run{replicas: 2, jobs: 3, duration: time.Second}, "CPU/tick of a node 1"},
 	} {

@@ -27,7 +27,7 @@ import (
 // suites are the measurements, by name. Each returns its table, even if it fails.
 var suites = map[string]func(context.Context, *run) (report.Table, error){
 	"locks": locks, "handoff": handoffs, "election": elections, "tick": ticks, "fleet": fleet,
-	"idle": idle, "elector": electors,
+	"idle": idle, "elector": electors, "burst": bursts,
 	"schedulers": func(ctx context.Context, r *run) (report.Table, error) {
 		result, err := schedulers.Measure(ctx, r.progress)
 		for _, failure := range result.Failures() {
@@ -37,7 +37,7 @@ var suites = map[string]func(context.Context, *run) (report.Table, error){
 	},
 }
 
-const suiteNames = "locks, handoff, election, tick, fleet, idle, schedulers or elector"
+const suiteNames = "locks, handoff, election, tick, burst, fleet, idle, schedulers or elector"
 
 const (
 	defaultNodes = 5
@@ -62,12 +62,12 @@ type progressFunc func(format string, args ...any)
 func main() {
 	r := run{libraries: peers.All()}
 	suite := flag.String("suite", "locks", suiteNames)
-	flag.IntVar(&r.rounds, "rounds", 0, "locks, handoff: rounds (default 5); election: 300")
+	flag.IntVar(&r.rounds, "rounds", 0, "locks, handoff: rounds (default 5); election: 300; burst: 3")
 	flag.DurationVar(&r.duration, "for", 0, "locks, handoff: one turn (default 700ms); tick: the"+
 		" whole measurement (default 30s); fleet: the period of the jobs (default 1m); idle: 5m")
-	flag.StringVar(&r.only, "case", "", "locks, handoff: only the cases whose names contain this")
+	flag.StringVar(&r.only, "case", "", "locks, handoff, burst: only cases whose names contain this")
 	flag.IntVar(&r.replicas, "replicas", 0, "tick: replicas (default 3); fleet: 50")
-	flag.IntVar(&r.jobs, "jobs", 0, "fleet: jobs (default 1000)")
+	flag.IntVar(&r.jobs, "jobs", 0, "fleet, burst: jobs (default 1000)")
 	flag.BoolVar(&r.spread, "spread", false, "fleet: spread the jobs over the period's seconds")
 	flag.BoolVar(&r.dead, "dead", false, "fleet: a replica dies just before each period")
 	flag.BoolVar(&r.source, "source", false, "fleet: the jobs come from a Source, and one row"+

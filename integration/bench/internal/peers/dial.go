@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -19,6 +20,8 @@ const (
 	// warmConns is the number of connections opened to each node in advance: enough for one
 	// attempt and for the remaining requests of the previous one.
 	warmConns = 4
+	// maxDials keeps concurrent dials within a server's backlog.
+	maxDials = 384
 )
 
 // DialAll returns a go-redis client for each node. The clients never retry a command, respect
@@ -39,22 +42,20 @@ func DialAll(addrs []string, dial Dialer) []*redis.Client {
 
 // Connect fills each client's pool with perNode connections, as in a long-running service.
 func Connect(ctx context.Context, clients []*redis.Client, perNode int) error {
-	errs := make([]error, len(clients))
+	errs := make([]error, len(clients)*perNode)
+	dials := make(chan struct{}, maxDials)
 	var wg sync.WaitGroup
-	for i, client := range clients {
+	for i := range errs {
+		conn := clients[i%len(clients)].Conn()
+		defer conn.Close() // returns it to the pool
+		dials <- struct{}{}
 		wg.Go(func() {
-			conns := make([]*redis.Conn, perNode)
-			for k := range conns {
-				conns[k] = client.Conn()
-				errs[i] = errors.Join(errs[i], conns[k].Ping(ctx).Err())
-			}
-			for _, conn := range conns {
-				errs[i] = errors.Join(errs[i], conn.Close())
-			}
+			errs[i] = conn.Ping(ctx).Err()
+			<-dials
 		})
 	}
 	wg.Wait()
-	return errors.Join(errs...)
+	return cmp.Or(errs...)
 }
 
 // CloseAll closes the clients.

@@ -33,13 +33,34 @@ func openRedsync(failFast bool) OpenFunc {
 				return nil, errors.Join(err, CloseAll(clients))
 			}
 		}
-		pools := make([]redsyncredis.Pool, len(addrs))
-		for i, client := range clients {
-			pools[i] = goredis.NewPool(client)
-		}
-		return &redsyncClient{sync: redsync.New(pools...), failFast: failFast,
-			close: func() error { return CloseAll(clients) }}, nil
+		client := newRedsync(clients)
+		client.failFast = failFast
+		return client, nil
 	}
+}
+
+// OpenWarmRedsync opens redsync on go-redis clients whose pools are full. A poolSize of 0 selects
+// the default of go-redis, as all other options do.
+func OpenWarmRedsync(poolSize int) OpenFunc {
+	return func(ctx context.Context, addrs []string, dial Dialer) (Client, error) {
+		clients := make([]*redis.Client, len(addrs))
+		for i, addr := range addrs {
+			clients[i] = redis.NewClient(&redis.Options{Addr: addr, Dialer: dial, PoolSize: poolSize})
+		}
+		if err := Connect(ctx, clients, clients[0].Options().PoolSize); err != nil {
+			return nil, errors.Join(err, CloseAll(clients))
+		}
+		return newRedsync(clients), nil
+	}
+}
+
+func newRedsync(clients []*redis.Client) *redsyncClient {
+	pools := make([]redsyncredis.Pool, len(clients))
+	for i, client := range clients {
+		pools[i] = goredis.NewPool(client)
+	}
+	return &redsyncClient{sync: redsync.New(pools...),
+		close: func() error { return CloseAll(clients) }}
 }
 
 // Lock retries until ctx ends, with redsync's default pauses of 50 to 250 ms.
