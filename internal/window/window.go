@@ -24,7 +24,9 @@ import (
 //   - Each success adds one slot, so the window doubles per round trip.
 //   - A timeout halves the window. From then on it grows by only one slot per round trip.
 //   - A success that took much longer than the fastest one adds no slot: it was queued at the
-//     nodes. A small window grows anyway, because then the nodes themselves have become slow.
+//     nodes.
+//   - If all requests of a small window took that long, the nodes themselves may have become slow.
+//     The window then grows again, for as long as the latency hardly rises.
 //   - A collision with a request from another process removes only one slot, because among
 //     thousands of claims a few always collide.
 //   - When no request is in flight or waiting, the window resets to its initial size.
@@ -39,14 +41,14 @@ type Window struct {
 	threshold  int        // the size from which the window grows slowly
 	successes  int        // since the window last grew
 	inFlight   int
-	minLatency time.Duration // of the fastest success; 0 if there was none
-	generation int           // incremented when the window is halved or reset
+	latency    latency
+	generation int // incremented when the window is halved or reset
 	waiting    queue
 	arrivals   uint64
 }
 
-// New returns a Window that starts with initialSize slots and grows to at most maxSize. It grows
-// only after requests that took at most twice as long as the fastest one, plus slack.
+// New returns a Window that starts with initialSize slots and grows to at most maxSize. A request
+// counts as queued if it took more than twice as long as the fastest one, plus slack.
 func New(initialSize, maxSize int, slack time.Duration) *Window {
 	return &Window{initialSize: initialSize, maxSize: maxSize, slack: slack, size: initialSize,
 		threshold: maxSize}
@@ -133,10 +135,8 @@ func (s Slot) Leave(result Result) {
 	case s.generation != w.generation: // started before the last halving or reset
 	case result == Succeeded:
 		took := time.Since(s.entered)
-		if w.minLatency == 0 || took < w.minLatency {
-			w.minLatency = max(took, 1)
-		}
-		if took > 2*w.minLatency+w.slack && w.size >= w.maxSize/16 { // it was queued at the nodes
+		w.recordLatency(took)
+		if w.wasQueued(took) {
 			break
 		}
 		if w.successes++; w.size < w.threshold || w.successes >= w.size {
@@ -150,7 +150,7 @@ func (s Slot) Leave(result Result) {
 		w.generation++
 	}
 	if w.inFlight == 0 && len(w.waiting) == 0 {
-		w.size, w.threshold, w.minLatency = w.initialSize, w.maxSize, 0
+		w.size, w.threshold, w.latency = w.initialSize, w.maxSize, latency{}
 		w.generation++
 	}
 	for w.inFlight < w.size && len(w.waiting) > 0 {
@@ -159,6 +159,41 @@ func (s Slot) Leave(result Result) {
 		w.inFlight++
 		close(queued.ready)
 	}
+}
+
+// smallSize is the size below which a Window looks for a slowdown of the nodes.
+const smallSize = 64
+
+// A latency is what a Window knows about the times of its successes.
+type latency struct {
+	fastest   time.Duration // 0 if there was no success
+	tolerated time.Duration // since a slowdown; 0 if there was none
+	queued    int           // consecutive successes that looked queued
+}
+
+// recordLatency adds the time of a success. w.mu must be held.
+//
+// Only growth tells slow nodes from overloaded ones, whose latency rises with the window. That
+// latency at most doubles before the growth ends, so a further slowdown must exceed the double. If a
+// small window always grew, its queue on overloaded nodes would make frequent jobs miss ticks.
+func (w *Window) recordLatency(took time.Duration) {
+	l := &w.latency
+	if l.fastest == 0 || took < l.fastest {
+		l.fastest = max(took, 1)
+	}
+	if !w.wasQueued(took) {
+		l.queued = 0
+		return
+	}
+	l.queued++
+	if l.queued > w.size && w.size < smallSize && took > 2*(l.tolerated+w.slack) {
+		l.tolerated, l.queued = took+took/4, 0
+	}
+}
+
+// wasQueued reports whether a success seems to have waited at the nodes. w.mu must be held.
+func (w *Window) wasQueued(took time.Duration) bool {
+	return took > max(2*w.latency.fastest, w.latency.tolerated)+w.slack
 }
 
 // A waiter is a request that waits for a slot.

@@ -139,6 +139,49 @@ func TestWindowDoesNotGrowAfterQueuedRequests(t *testing.T) {
 	})
 }
 
+func TestWindowTellsSlowNodesFromOverloadedOnes(t *testing.T) {
+	const initialSize, maxSize = 4, 1024
+	for name, tc := range map[string]struct {
+		latency         func(inFlight int64) time.Duration // after the first request
+		atLeast, atMost int64
+	}{
+		"slow": {func(int64) time.Duration { return time.Second }, maxSize, maxSize},
+		"overloaded": {func(n int64) time.Duration { return time.Duration(n) * time.Second },
+			initialSize, 4 * initialSize},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFixture(t, initialSize, maxSize, func(r *fixture) {
+				first := r.takeFreeSlots(initialSize)
+				var inFlight atomic.Int64
+				seen := make([]int64, 3*maxSize)
+				var all sync.WaitGroup
+				for i := range seen {
+					all.Go(func() {
+						slot, err := r.Enter(r.Context(), Wait{})
+						if err != nil {
+							r.Error(err)
+							return
+						}
+						inFlight.Add(1)
+						time.Sleep(time.Millisecond) // until all free slots are taken
+						seen[i] = inFlight.Load()
+						time.Sleep(tc.latency(seen[i]))
+						inFlight.Add(-1)
+						slot.Leave(Succeeded)
+					})
+				}
+				synctest.Wait()
+				first[0].Leave(Succeeded)
+				leave(first[1:], Neutral)
+				all.Wait()
+				if most := slices.Max(seen); most < tc.atLeast || most > tc.atMost {
+					r.Errorf("up to %d in flight, want %d to %d", most, tc.atLeast, tc.atMost)
+				}
+			})
+		})
+	}
+}
+
 func TestWaitersEnterInOrder(t *testing.T) {
 	withFixture(t, 1, 1, func(r *fixture) {
 		slots := r.takeFreeSlots(1)
