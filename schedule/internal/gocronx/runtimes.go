@@ -2,7 +2,10 @@ package gocronx
 
 import (
 	"context"
+	"errors"
 	"time"
+
+	"github.com/go-co-op/gocron/v2"
 )
 
 // gocron does not tell a locker which scheduled time a run is for. It only offers the list of the
@@ -80,7 +83,7 @@ func AwaitDue(
 	}
 	got := make(chan result, 1)
 	go func() {
-		runTimes, err := FindDue(nextRuns, now())
+		runTimes, err := findDuePatiently(ctx, nextRuns, now())
 		got <- result{times: runTimes, err: err}
 	}()
 	select {
@@ -88,6 +91,20 @@ func AwaitDue(
 		return r.times, r.err
 	case <-ctx.Done():
 		return RunTimes{}, ctx.Err()
+	}
+}
+
+// maxBusyTries is how often a busy scheduler is asked. Each try takes a second.
+const maxBusyTries = 10
+
+// findDuePatiently is like FindDue, but asks a busy scheduler again. In a burst, all jobs wait for
+// its one goroutine, and NextRuns gives up long before their Grace ends.
+func findDuePatiently(ctx context.Context, nextRuns Lister, now time.Time) (RunTimes, error) {
+	for try := 1; ; try++ {
+		times, err := FindDue(nextRuns, now)
+		if !errors.Is(err, gocron.ErrSchedulerBusy) || try == maxBusyTries || ctx.Err() != nil {
+			return times, err
+		}
 	}
 }
 

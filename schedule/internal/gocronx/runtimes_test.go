@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/go-co-op/gocron/v2"
 )
 
 // at converts tenths of a second after a fixed origin to times. 0 stands for the zero time.
@@ -117,5 +119,23 @@ func TestFindDueStopsAtMaxTimes(t *testing.T) {
 	got, err := FindDue(listOf(10), moment(1_000_000_000))
 	if err != nil || len(got.All) != MaxTimes || got.Due.IsZero() {
 		t.Errorf("read %d times, due %v, error %v", len(got.All), got.Due, err)
+	}
+}
+
+func TestBusySchedulerIsAskedAgain(t *testing.T) {
+	t.Parallel()
+	for busy, want := range map[int]error{3: nil, 1000: gocron.ErrSchedulerBusy} {
+		calls := 0
+		list := func(n int) ([]time.Time, error) {
+			calls++
+			if calls <= busy {
+				return nil, gocron.ErrSchedulerBusy
+			}
+			return listOf(10)(n)
+		}
+		got, err := AwaitDue(t.Context(), list, func() time.Time { return moment(10 + 10*calls) })
+		if !errors.Is(err, want) || err == nil && !got.Due.Equal(moment(10)) {
+			t.Errorf("busy %d times: got %v, %v; want the first tick, or %v", busy, got.Due, err, want)
+		}
 	}
 }
