@@ -122,7 +122,7 @@ func (w *wireBuffer) pack(batch *Batch, from int) int {
 	clear(w.keys)
 	for i := from; i < len(batch.Calls); i++ {
 		c := &batch.Calls[i]
-		if !batch.Distinct && !c.Command.Unordered {
+		if !batch.Distinct && !c.Command.Script.Unordered {
 			if w.keys[c.Command.Key] {
 				return i
 			}

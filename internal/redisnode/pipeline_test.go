@@ -10,6 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
 	"github.com/quorumlock/quorumlock/internal/testing/nodetest"
 )
@@ -145,8 +146,7 @@ func TestUnorderedCallsShareARoundTrip(t *testing.T) {
 	counter := &pipelineCounter{Hook: commandLog{}}
 	client.AddHook(counter)
 	node := redisnode.Wrap(client, "node", time.Minute)
-	command := nodetest.Release(nodetest.KeysOf("", "a"), "ql1:me/1", 0)
-	command.Unordered = true
+	command := nodetest.Command(script.ConfirmLeader, "lease", "marks", "ql1:me/1", 1, 1, 1)
 	for range 2 { // the first batch connects, and loads the script
 		counter.pipelines = 0
 		batch := &redisnode.Batch{Calls: []redisnode.Call{{Command: command}, {Command: command}}}

@@ -14,8 +14,9 @@ type Script struct {
 	Keys int    // the number of keys
 	Arg  any    // SHA as an argument for go-redis, converted once
 
-	Timed    bool // the node's time follows the letter, at least in + and = replies
-	NeedsKey bool // it acts on a lock key that the node already has
+	Timed     bool // the node's time follows the letter, at least in + and = replies
+	NeedsKey  bool // it acts on a lock key that the node already has
+	Unordered bool // its calls need no order, so many about one key share a round trip
 
 	// Many is the variant for many locks in one call, or nil. In a large batch it saves the node
 	// most of its work, because starting a script costs more than running it.
@@ -108,6 +109,10 @@ var (
 	Ticks   = timed(newScript("ticks", openText+prunedText+marksText+ticksText, 5))
 	Jobs    = timed(newScript("jobs", jobsText, 1))
 	Confirm = needsKey(timed(newScript("confirm", confirmText, 2)))
+
+	// ConfirmLeader is Confirm for the lease that all jobs of a leader confirm. The confirmation of a
+	// run lock stays in order, or the release could overtake it on a slow node.
+	ConfirmLeader = unordered(*Confirm)
 )
 
 // The scripts for locks, and Admit, which runs the restart guard's handshake.
@@ -135,6 +140,11 @@ func newScript(name, text string, keys int) *Script {
 func timed(s *Script) *Script {
 	s.Timed = true
 	return s
+}
+
+func unordered(s Script) *Script {
+	s.Unordered = true
+	return &s
 }
 
 func needsKey(s *Script) *Script {

@@ -72,14 +72,13 @@ func (b *Builder) CommitMany(
 
 // Confirm returns the command that checks whether a leader's lease is still held, and stores now,
 // in ms, as the time of the leader's last tick. For guard, see confirm.lua.
-//
-// All jobs of a leader confirm one lease, and the script accepts them in any order. The confirmation
-// of a run lock stays in order, or the release could overtake it on a slow node.
 func (b *Builder) Confirm(name, token string, now int64, guard time.Duration) *redisnode.Command {
 	key := b.Keys.Lock(name)
 	confirm := newCommand(script.Confirm, key,
 		key, b.Keys.Counter(name), token, now, ceilMillis(guard), b.leaderTickTTL)
-	confirm.Unordered = strings.HasPrefix(name, keyspace.Lease)
+	if strings.HasPrefix(name, keyspace.Lease) {
+		confirm.Script = script.ConfirmLeader
+	}
 	return confirm
 }
 

@@ -53,7 +53,7 @@ func NewRequest(
 	to Receiver, node int, command *redisnode.Command, notBefore, deadline time.Duration,
 ) Request {
 	return Request{command: command, to: to, node: int16(node), deadline: deadline,
-		notBefore: notBefore, unordered: command.Unordered}
+		notBefore: notBefore, unordered: command.Script.Unordered}
 }
 
 // NewVoteRequest returns a request for a node's vote, which the restart guard checks. deadline is a
