@@ -54,8 +54,14 @@ func (cfg *Config) checkJoining(reject func(string, ...any)) (joining vote.Set) 
 		return 0
 	}
 	nodes := cfg.listedNodes()
-	for i, entry := range cfg.Joining[:min(len(cfg.Joining), vote.MaxNodes+1)] {
-		shown := safetext.Quoted(redisnode.AddrName(entry))
+	entries := cfg.Joining[:min(len(cfg.Joining), vote.MaxNodes+1)]
+	// The list may have been split at a comma in a password.
+	hide := slices.ContainsFunc(entries, func(e string) bool { return redisnode.CheckAddr(e) != nil })
+	for i, entry := range entries {
+		shown := "the entry"
+		if !hide {
+			shown = safetext.Quoted(redisnode.AddrName(entry))
+		}
 		switch found := nodesNamed(nodes, entry); {
 		case found == 0:
 			reject("Joining[%d]: %s is not one of the nodes %q; a joining node must also be in"+

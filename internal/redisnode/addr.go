@@ -2,10 +2,8 @@ package redisnode
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
-	"net/url"
 	"strconv"
 	"strings"
 
@@ -52,61 +50,37 @@ func CheckAddr(addr string) error {
 
 // parseAddr returns the go-redis options for an address, and its display name without the password.
 // It ignores white space around the address, which strings.Split leaves in a list.
+//
+// An error does not quote the address. In a form that is not understood, any part can be a
+// password. So can the whole, if a list was split at a comma in one.
 func parseAddr(addr string) (*redis.Options, string, error) {
-	if addr = strings.TrimSpace(addr); addr == "" {
+	if addr = normalize(addr); addr == "" {
 		return nil, "", errors.New("address is empty: check for an unset variable or a trailing comma")
 	}
 	parts := splitAddr(addr)
 	options, problem := parts.parse(addr)
-	if problem != "" {
-		if urlInList.MatchString(addr) {
-			problem = problemList
-		}
-		name := redact(addr)
-		if problem == problemUnknownPort && parts.scheme == "" {
-			name = redactPort(name)
-		}
-		return nil, "", fmt.Errorf("address %s: %s", safetext.Quoted(name), problem)
-	}
-	return options, AddrName(addr), nil
-}
-
-// AddrName returns the display name of an address, without credentials.
-func AddrName(addr string) string { return safetext.Text(redact(addr)) }
-
-// redact removes every part of an address that could be a secret.
-func redact(addr string) string {
-	parts := splitAddr(strings.TrimSpace(addr))
-	u, err := url.Parse(parts.scheme + parts.rest)
 	switch {
-	case parts.scheme == "" && hostPortProblem(parts.rest) == "":
-		return parts.rest
-	case parts.scheme == "" || err != nil:
-		return parts.scheme + redactPort(parts.hostPort)
+	case problem == "":
+		return options, safetext.Text(parts.validName(addr)), nil
+	case sentinelSetting.MatchString(addr):
+		problem = problemSentinel
+	case urlInList.MatchString(addr):
+		problem = problemList
 	}
-	query := u.Query()
-	for option := range query {
-		// An option that go-redis does not know could hold a password, whatever its name.
-		if _, err := redis.ParseURL("rediss://host?" + url.QueryEscape(option) + "="); err != nil {
-			query.Del(option)
-		}
-	}
-	u.RawQuery, u.Fragment = query.Encode(), ""
-	return u.String()
+	return nil, "", errors.New("bad address: " + problem)
 }
 
-// redactPort hides a port that contains letters. If the host was omitted, as in user:secret, the
-// apparent port is a password.
-func redactPort(hostPort string) string {
-	ipv6 := ""
-	if strings.HasPrefix(hostPort, "[") {
-		ipv6 = hostPort[:strings.IndexByte(hostPort, ']')+1]
+// normalize trims an address, and replaces Valkey's schemes with those of Redis. A node then has a
+// name that earlier releases can read in a handle or a list of nodes.
+func normalize(addr string) string {
+	scheme, rest := cutScheme(strings.TrimSpace(addr))
+	switch strings.ToLower(scheme) {
+	case "valkey://":
+		scheme = "redis://"
+	case "valkeys://":
+		scheme = "rediss://"
 	}
-	host, port, _ := strings.Cut(hostPort[len(ipv6):], ":")
-	if !strings.ContainsFunc(port, isLetter) {
-		return hostPort
-	}
-	return ipv6 + host + ":..."
+	return scheme + rest
 }
 
 // addrParts is an address split into its parts. The address need not be valid.

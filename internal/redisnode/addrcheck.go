@@ -27,6 +27,8 @@ import (
 // parse returns the go-redis options for the address, or a description of the problem.
 func (p *addrParts) parse(addr string) (options *redis.Options, problem string) {
 	switch {
+	case passwordSetting.MatchString(addr):
+		return nil, "a connection string is not supported; write redis://:password@host:6379"
 	case p.userWithoutScheme && strings.Contains(p.user, "://"):
 		before, _, _ := strings.Cut(p.user, "://")
 		return nil, cmp.Or(characterProblem(before), "it has text before the URL; remove that")
@@ -38,13 +40,21 @@ func (p *addrParts) parse(addr string) (options *redis.Options, problem string) 
 		return &redis.Options{Network: "tcp", Addr: addr}, dialProblem(addr)
 	}
 	options, err := redis.ParseURL(addr)
-	if err != nil || strings.Contains(addr, "#") { // go-redis would ignore a # and the rest
+	if err != nil || p.hasIgnoredText(addr) {
 		return nil, p.urlProblem()
 	}
 	if options.Network == "tcp" {
 		problem = dialProblem(options.Addr)
 	}
 	return options, problem
+}
+
+// hasIgnoredText reports whether go-redis would silently drop a part of a URL: the text after a #,
+// or an @ and the real host, if a ? in the password makes them a malformed option.
+func (p *addrParts) hasIgnoredText(addr string) bool {
+	_, query, _ := strings.Cut(addr, "?")
+	_, err := url.ParseQuery(query)
+	return strings.Contains(addr, "#") || err != nil && strings.Contains(p.user, "?")
 }
 
 const (
@@ -55,13 +65,26 @@ const (
 	problemVariable    = "it contains an unexpanded variable"
 	problemUnknownPort = "the port is neither a number from 1 to 65535 nor a known service;" +
 		" write host:port, as in host:6379"
+	problemSentinel = "for Sentinel, pass a failover client from redis.NewFailoverClient in" +
+		" Config.Redis; the command needs the primary's address"
 )
 
 // separators are the characters that lists of addresses use, apart from white space.
 const separators = ",;|"
 
 // urlInList matches a URL after another address. Its @ makes all before it look like credentials.
-var urlInList = regexp.MustCompile(`(?i)[\w\]/][\s,;|]+(rediss?|unix)://`)
+var urlInList = regexp.MustCompile(`(?i)[\w\]/][\s,;|]+(rediss?|valkeys?|unix)://`)
+
+// passwordSetting matches the password of a connection string, as in host:6379,password=secret.
+// After a URL, it could pass for a part of the path, of an option or of the credentials.
+var passwordSetting = regexp.MustCompile(`(?i)(^|[\s,;|]|^[^?]*&)(pass(word|wd)?|pwd|auth)\s*=`)
+
+// sentinelSetting matches the schemes and options with which other libraries select Sentinel.
+var sentinelSetting = regexp.MustCompile(
+	`(?i)sentinels?[\w+-]*://|(^|[?&,;])(master_?name|service_?name|sentinel\w*)=`)
+
+// optionName matches what an error may show as the name of an option.
+var optionName = regexp.MustCompile(`^[A-Za-z_]{1,40}$`)
 
 // dialProblem is like hostPortProblem, but also rejects a service name unknown to this machine.
 func dialProblem(hostPort string) string {
@@ -178,7 +201,7 @@ func (p *addrParts) urlProblem() string {
 	case scheme == "tcp://", strings.Contains(p.rest, "tcp://"):
 		return problemKubernetes
 	case scheme != "redis://" && scheme != "rediss://" && scheme != "unix://":
-		return "it is not host:port, redis://, rediss:// (TLS) or unix://"
+		return "it is not host:port, redis://, rediss:// (TLS), valkey://, valkeys:// or unix://"
 	}
 	_, err := redis.ParseURL(p.scheme + p.rest)
 	if err == nil && strings.Contains(p.rest, "#") {
@@ -190,15 +213,48 @@ func (p *addrParts) urlProblem() string {
 	if problem := characterProblem(p.hostPort); problem != "" {
 		return problem
 	}
-	var bad *url.Error // its text would repeat the address
-	if errors.As(err, &bad) {
-		if _, port, _ := strings.Cut(p.hostPort, ":"); strings.ContainsFunc(port, isLetter) {
-			return "the port is not a number"
-		}
-		err = bad.Err
+	return p.syntaxProblem()
+}
+
+// syntaxProblem names the part of a URL that go-redis rejects, without quoting its value.
+func (p *addrParts) syntaxProblem() string {
+	base, query, _ := strings.Cut(p.scheme+p.rest, "?")
+	_, port, _ := strings.Cut(p.hostPort[strings.LastIndexByte(p.hostPort, ']')+1:], ":")
+	switch {
+	case isURL(base):
+		return optionProblem(base, query)
+	case strings.EqualFold(p.scheme, "unix://"):
+		return problemSocket
+	case isURL(p.scheme + p.hostPort):
+		return "invalid database number; write redis://host:6379/1 for database 1"
+	case strings.Trim(port, "0123456789") != "":
+		return "the port is not a number"
 	}
-	text := strings.TrimPrefix(err.Error(), "redis: ")
-	return safetext.Text(text[:min(len(text), 200)])
+	return cmp.Or(hostPortProblem(p.hostPort), "the host is invalid")
+}
+
+// optionProblem names the first option that go-redis rejects. Later ones may be the rest of a
+// password that contains an &.
+func optionProblem(base, query string) string {
+	const problem = "an option after the ? is invalid; see redis.ParseURL"
+	for option := range strings.SplitSeq(query, "&") {
+		name, value, _ := strings.Cut(option, "=")
+		switch {
+		case isURL(base+"?"+url.QueryEscape(name)+"=") && isURL(base+"?"+option):
+		case strings.Trim(value, "=") == "" || !optionName.MatchString(name):
+			return problem
+		case isURL(base + "?" + name + "="):
+			return "invalid value of the option " + name
+		default:
+			return "unexpected option: " + name
+		}
+	}
+	return problem
+}
+
+func isURL(addr string) bool {
+	_, err := redis.ParseURL(addr)
+	return err == nil
 }
 
 // credentialsProblem describes what is wrong with a user and password. Real passwords may contain
@@ -241,7 +297,7 @@ var (
 
 // AddrWarnings explains a valid address whose meaning may not be the intended one.
 func AddrWarnings(addr string) (warnings []string) {
-	addr = strings.TrimSpace(addr)
+	addr = normalize(addr)
 	parts := splitAddr(addr)
 	options, problem := parts.parse(addr)
 	if problem != "" {

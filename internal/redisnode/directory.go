@@ -41,12 +41,12 @@ func (d *clientDirectory) findPrimary(
 		nothing := func(context.Context, *redis.Client) error { return nil }
 		err := d.client.ForEachMaster(ctx, nothing)
 		if err != nil {
-			return nil, err
+			return nil, hideAddr(err, d.client.Options().Addrs...)
 		}
 	}
 	primary, err := d.client.MasterForKey(ctx, d.key)
 	if err != nil {
-		return nil, err
+		return nil, hideAddr(err, d.client.Options().Addrs...)
 	}
 	if current != nil && current.client == primary {
 		return current, nil

@@ -274,7 +274,7 @@ func TestBadListFlags(t *testing.T) {
 	call(t, nodes, "nodes", "-joining", nodes[0]).want(t, exitUsage, "Joining")
 	call(t, nodes, "nodes", "-to", nodes[0]).want(t, exitUsage, "-to is only for")
 	call(t, nodes, "lists", "-to", "").want(t, exitUsage, "-to is empty")
-	call(t, nodes, "lists", "-to", "127.0.0.1").want(t, exitUsage, "-to: address")
+	call(t, nodes, "lists", "-to", "127.0.0.1").want(t, exitUsage, "-to: entry 1: bad address")
 	call(t, nodes, "lists", nodes[0]).want(t, exitUsage, "name the target with -to")
 }
 

@@ -1,0 +1,86 @@
+package redisnode
+
+import (
+	"errors"
+	"net"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/quorumlock/quorumlock/internal/safetext"
+)
+
+// omitted stands for text that may be a password.
+const omitted = "..."
+
+// hostPattern matches an IPv6 address, or text without any delimiter of a connection string.
+const hostPattern = `(\[[\w:.%]*\]|[^\s:=,;|&?#/"']*)`
+
+var (
+	// plainName matches a host with or without a port, a socket's path, or "client 2 (host:port)".
+	plainName = regexp.MustCompile(`^(` + hostPattern + `(:\d{0,5})?|/[\w./-]*|` +
+		`(client|cluster) \d+( \(` + hostPattern + `(:\d{1,5})?\))?)$`)
+	// leadingHost matches a host and its colon, and the port if a delimiter follows.
+	leadingHost = regexp.MustCompile(`^` + hostPattern + `:(\d{1,5}[\s,;:/?])?`)
+)
+
+// AddrName returns the display name of an address, without credentials. The address can be any
+// text, as that of a user's client can.
+func AddrName(addr string) string {
+	if _, name, err := parseAddr(addr); err == nil {
+		return name
+	}
+	parts := splitAddr(normalize(addr))
+	return safetext.Text(parts.invalidName())
+}
+
+// validName returns a valid address without its credentials.
+func (p *addrParts) validName(addr string) string {
+	if p.scheme == "" {
+		return p.rest
+	}
+	u, err := url.Parse(addr)
+	if err != nil {
+		return p.invalidName()
+	}
+	if strings.Contains(p.user, "?") { // an option has an @, and may be a password
+		u.RawQuery = ""
+	}
+	u.User = nil
+	u.RawQuery = u.Query().Encode() // drops malformed options, which go-redis has not checked
+	return u.String()
+}
+
+// invalidName returns only those parts of any text that have the place of a scheme, host and port.
+func (p *addrParts) invalidName() string {
+	switch {
+	case strings.ContainsAny(p.user, "=?\"' \t\n"+separators): // the @ may be inside a password
+		return omitted
+	case plainName.MatchString(p.hostPort):
+		return p.scheme + p.hostPort
+	}
+	return p.scheme + leadingHost.FindString(p.hostPort) + omitted
+}
+
+// addrSign matches a delimiter of a URL or a connection string, a host with a port, or a flag that
+// a colon has joined to its value.
+var addrSign = regexp.MustCompile(`[@=]|:/|:\d{4}| -\w+:\S`)
+
+// MayHoldPassword reports whether text looks as if it contains an address, in any form.
+func MayHoldPassword(text string) bool { return addrSign.MatchString(text) }
+
+var errClientAddr = errors.New("the go-redis client's address is not host:port; for a URL, use" +
+	" redis.ParseURL, and set a password in the client's options")
+
+// hideAddr replaces an error in which package net quotes an address of a user's client, unless the
+// addresses may be shown in full.
+func hideAddr(err error, addrs ...string) error {
+	isSecret := func(addr string) bool { return AddrName(addr) != addr }
+	_, malformed := errors.AsType[*net.AddrError](err)
+	_, unknown := errors.AsType[*net.DNSError](err)
+	if (malformed || unknown) && slices.ContainsFunc(addrs, isSecret) {
+		return errClientAddr
+	}
+	return err
+}
