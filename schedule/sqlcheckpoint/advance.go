@@ -91,10 +91,11 @@ func (s *Store) advance(
 func (s *Store) try(
 	ctx context.Context, w *watchdog, m move, work func(context.Context) error,
 ) error {
-	if err := s.gate.enter(ctx); err != nil {
+	leave, err := s.admit(ctx)
+	if err != nil {
 		return fmt.Errorf("sqlcheckpoint: other ticks are using all connections: %w", err)
 	}
-	leave := sync.OnceFunc(s.gate.leave)
+	leave = sync.OnceFunc(leave)
 	defer leave()
 	defer context.AfterFunc(ctx, leave)() // the transaction then rolls back, even if work hangs
 	tx, err := s.begin(ctx)

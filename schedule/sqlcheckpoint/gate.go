@@ -40,6 +40,13 @@ func (g *gate) enter(ctx context.Context) error {
 	return nil
 }
 
+// exceed admits one caller above the limit, if the gate is exactly full. If it returns true, the
+// caller must call leave once.
+func (g *gate) exceed() bool {
+	inside := g.inside.Load()
+	return int(inside) == g.limit() && g.inside.CompareAndSwap(inside, inside+1)
+}
+
 func (g *gate) leave() {
 	g.inside.Add(-1)
 	select {

@@ -107,9 +107,12 @@ func (s *Store) CreateTable(ctx context.Context) error {
 		fmt.Errorf("sqlcheckpoint: cannot create table %s: %w", s.table, err))
 }
 
-// MaxTransactions returns how many transactions the Store opens at once, or 0 if there is no limit.
+// MaxTransactions returns how many ticks the Store runs at once, or 0 if there is no limit.
 // A Scheduler starts no more ticks than that. The limit is half of the pool, so that the source,
 // the service, and jobs that also query the pool still get connections.
+//
+// Except on SQLite, Skip and changes of a schedule do not count. One manual run or rerun may exceed
+// the limit, if that leaves a connection free.
 func (s *Store) MaxTransactions() int {
 	pool := s.db.Stats().MaxOpenConnections
 	if pool == 1 || s.dialect == SQLite {

@@ -3,6 +3,7 @@ package sqlcheckpoint
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
 	"strings"
@@ -17,6 +18,10 @@ const (
 
 	// rollbackWait is how long a rollback may take before the driver's context is canceled.
 	rollbackWait = driverWait / 4
+
+	// checkTimeouts is advice for a failed transaction. Some drivers hide why the server ended it.
+	checkTimeouts = "check the server's timeouts, such as idle_in_transaction_session_timeout," +
+		" transaction_timeout or wait_timeout"
 )
 
 // A transaction is one try of a tick. Only abort may be called concurrently with other methods.
@@ -61,13 +66,15 @@ func (t *transaction) finish(ctx context.Context, jobErr error) error {
 			return errors.Join(errEnded, t.commit())
 		}
 		return errEnded
+	case jobErr != nil && ctx.Err() == nil && errors.Is(errors.Join(jobErr, err), driver.ErrBadConn):
+		return fmt.Errorf("%w (the connection has ended; %s)", jobErr, checkTimeouts)
 	case jobErr != nil:
 		return jobErr
 	case ctx.Err() != nil:
 		return fmt.Errorf("sqlcheckpoint: the transaction was rolled back: %w", ctx.Err())
 	case err != nil:
-		return fmt.Errorf("sqlcheckpoint: the job returned nil, but its transaction has failed;"+
-			" check that it returns every SQL error and closes its Rows: %w", err)
+		return fmt.Errorf("sqlcheckpoint: the job returned nil, but its transaction has failed: %w;"+
+			" %s, and that the job returns every SQL error and closes its Rows", err, checkTimeouts)
 	}
 	return t.commit()
 }

@@ -55,6 +55,7 @@ func (j *Job) Call(ctx context.Context, r Run) error {
 // the stored checkpoint, if it can load that.
 func (j *Job) call(ctx context.Context, r Run) (called bool, stored Checkpoint, err error) {
 	if r.Manual || r.Rerun {
+		ctx = WithPurpose(ctx, ForRequest)
 		defer j.alarm.ring()
 		if _, err := j.load(ctx); err != nil {
 			return false, Checkpoint{}, err
@@ -68,6 +69,9 @@ func (j *Job) call(ctx context.Context, r Run) (called bool, stored Checkpoint, 
 		var loadErr error
 		if stored, loadErr = j.load(ctx); loadErr != nil {
 			return called, Checkpoint{}, err
+		}
+		if err == errBlocked && r.Manual && ctx.Err() == nil {
+			continue // unlike a tick, it has no later attempt, so it waits until its timeout
 		}
 		if called || retried || stored.equal(from) {
 			return called, stored, err
@@ -90,6 +94,9 @@ func (j *Job) commit(ctx context.Context, from Checkpoint, r Run) (called bool, 
 		previous = p.periodStart(previous, read.Runs().All)
 	}
 	to := p.keepBackfill(from, p.through(r.At), j.now())
+	if pool := j.driver.transactions; pool != nil && PurposeOf(ctx) == ForRequest {
+		defer pool.Occupy().Release() // or a further tick would start, and fail to begin
+	}
 	called, err = transact(ctx, j.driver.config.Store, j.name, from, to,
 		func(ctx context.Context) error {
 			j.logDrop(ctx, p, from, previous)

@@ -151,7 +151,7 @@ func (j *Job) peek(ctx context.Context, at time.Time) roster.Sighting {
 // move replaces the checkpoint without running a tick. If that leaves a gap, it logs the reason
 // before the commit, which the replica may not survive.
 func (j *Job) move(ctx context.Context, from, to Checkpoint, reason string) error {
-	err := callStore(ctx, func(ctx context.Context) error {
+	err := callStore(WithPurpose(ctx, ForMove), func(ctx context.Context) error {
 		return j.driver.config.Store.Advance(ctx, j.name, from, to, func(context.Context) error {
 			if p := j.plan(); to.Done.After(from.Done) {
 				j.logGap(reason, p.ended(from), p.ended(to))

@@ -8,8 +8,10 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/internal/once"
 )
 
 func TestBlockedJobsLeaveRoomForOthers(t *testing.T) {
@@ -172,6 +174,30 @@ func TestBacklogDoesNotLoadItsCheckpointForEachTick(t *testing.T) {
 		until(0.5)
 		if got, loads := s.transactions.Load(), s.loads.Load(); got != 50 || loads > 5 {
 			s.Errorf("got %d transactions and %d loads, want 50 and at most 5", got, loads)
+		}
+	})
+}
+
+func TestActionsBesideLongTicks(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.hook = func(ctx context.Context, _ string, advance func() error) error {
+			if once.PurposeOf(ctx) != once.ForMove && !clock.Sleep(ctx, time.Until(minute(3))) {
+				return ctx.Err() // the store has no room for a job until then
+			}
+			return advance()
+		}
+		s.define(s.added, "bill", every(60), nil)
+		s.define(s.added, "remind", every(1), nil)
+		r := s.start(1)
+		until(0.5)
+		s.must(schedule.Pause(s.Context(), s.operator, "remind", ""))
+		_, err := schedule.Trigger(s.Context(), s.operator, "bill")
+		s.must(err)
+		until(1.5)
+		s.must(r.Skip(s.Context(), "remind", minute(1)))
+		until(3.1)
+		if got := len(s.callsOf("bill")); got != 1 {
+			s.Errorf("got %d manual runs, want 1", got)
 		}
 	})
 }

@@ -1,0 +1,27 @@
+package once
+
+import "context"
+
+// A Purpose says why Store.Advance is called, so that a Store can choose how long it waits for
+// other ticks. It travels in the context, and thus passes through a user's wrapper of the Store.
+type Purpose int
+
+// The purposes.
+const (
+	ForTick    Purpose = iota // a scheduled run, or a check that one could begin
+	ForRequest                // a manual run or a rerun, which has not waited for a slot
+	ForMove                   // no job runs, so the transaction is short and needs one connection
+)
+
+type purposeKey struct{}
+
+// WithPurpose returns the context for a call of Store.Advance.
+func WithPurpose(ctx context.Context, p Purpose) context.Context {
+	return context.WithValue(ctx, purposeKey{}, p)
+}
+
+// PurposeOf returns the Purpose of a call of Store.Advance. The default is ForTick.
+func PurposeOf(ctx context.Context) Purpose {
+	p, _ := ctx.Value(purposeKey{}).(Purpose)
+	return p
+}
