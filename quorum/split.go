@@ -20,7 +20,9 @@ func (a *attempt) await(ctx context.Context, minority *minorityWait) (vote.Verdi
 		select {
 		case <-a.wake:
 		case <-minority.over:
-			a.failPending()
+			if !a.lacksOlderData() {
+				a.failPending()
+			}
 		case <-retry:
 			retry = nil
 			if a.engine().group.Timestamp(time.Now()) >= a.giveUpAt || minority.endsSplit(a) {

@@ -53,10 +53,31 @@ func (a *attempt) readOf(
 }
 
 // needsAllAnswers reports whether a claim that won should wait for the remaining nodes. It has seen
-// a tick record, or a node that has pruned the tick, and their answers may settle whose tick it is.
+// a tick record, or a node without data for the tick, and their answers may settle whose tick it is.
 func (a *attempt) needsAllAnswers() bool {
 	records, pending := a.countRecords()
-	return pending > 0 && (records > 0 || a.isPrunedSomewhere()) && !a.isTickSettled()
+	return pending > 0 && (records > 0 || a.isPrunedSomewhere() || a.lacksOlderData()) &&
+		!a.isTickSettled()
+}
+
+// lacksOlderData reports whether only the pending nodes can show that the tick is free, because a
+// node that has voted has restarted since the tick. Another claim would end at the same fast nodes.
+// A tick with a checkpoint needs no such proof.
+func (a *attempt) lacksOlderData() bool {
+	_, pending := a.countRecords()
+	a.hold.mu.Lock()
+	defer a.hold.mu.Unlock()
+	if pending == 0 || vote.Decide(a.votes) != vote.Won {
+		return false
+	}
+	unread := 0
+	for _, r := range a.tick.known {
+		if !r.Granted || !r.Knows || r.Since >= a.tick.at-a.tick.periodLead {
+			unread++
+		}
+	}
+	quorum := a.engine().Quorum()
+	return unread >= quorum && unread-pending < quorum && !ledger.HasCheckpoint(a.hold.token)
 }
 
 // isTickSettled reports whether a majority has granted the claim, has its data for the tick, and

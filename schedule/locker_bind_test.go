@@ -194,3 +194,28 @@ func mustSucceed(t *testing.T, err error) {
 		t.Fatal(err)
 	}
 }
+
+// The fastest majority includes a node that has no data from the start of the interval.
+func TestAnIntervalJobSurvivesTheRestartOfAMinority(t *testing.T) {
+	for _, distance := range []time.Duration{5 * time.Millisecond, 200 * time.Millisecond, second} {
+		t.Run(distance.String(), func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				const interval = 2 * time.Minute
+				f.nodes.Node(2).Delay(distance)
+				f.sleepUntil(90 * second)
+				p := f.lockerReplica("a")
+				p.job("job", gocron.DurationJob(interval), interval, 0)
+				p.bind()
+				p.Start()
+				f.sleepUntil(250 * second)
+				f.nodes.Node(0).Stop()
+				f.nodes.Node(0).StartEmpty()
+				f.sleepUntil(370 * second)
+				p.stop()
+				if got := len(f.record.Runs("job")); got != 2 {
+					f.Errorf("got %d runs, want 2", got)
+				}
+			})
+		})
+	}
+}
