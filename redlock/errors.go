@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
@@ -78,7 +79,7 @@ func (e *RoundError) Error() string {
 			b.WriteString(", ")
 		}
 		if kind == ErrHeld && e.Op == "lock" && e.heldBySelf() {
-			b.WriteString("already held, perhaps by the caller itself") // not "by another"
+			b.WriteString(heldBySelfText(e.Name)) // not "by another"
 			continue
 		}
 		b.WriteString(strings.TrimPrefix(kind.Error(), "redlock: "))
@@ -111,6 +112,18 @@ func (e *RoundError) Error() string {
 // heldBySelf reports whether the holder has this client's identity. That usually means the caller
 // holds the lock, but several clients may share one identity.
 func (e *RoundError) heldBySelf() bool { return e.Holder != "" && e.Holder == e.self }
+
+// heldBySelfText describes a lock that this client's identity holds. Only an application's own lock
+// can be nested by mistake.
+func heldBySelfText(name string) string {
+	switch {
+	case strings.HasPrefix(name, keyspace.RunLock):
+		return "held for a run of the job"
+	case strings.HasPrefix(name, keyspace.Reserved):
+		return "already held"
+	}
+	return "already held, perhaps by the caller itself"
+}
 
 // holderText formats a holder's identity for display. Any writer to the nodes may have set it, so
 // text that is not a valid identity is quoted and truncated.

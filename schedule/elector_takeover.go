@@ -26,6 +26,8 @@ import (
 // effect through AsLocker. These ticks are not taken over:
 //
 //   - A tick that the failed leader may have started, because it has started any job since then.
+//     That includes the ticks in its queue under LimitModeWait, which even a clean deploy loses.
+//   - A OneTimeJob that is due later in a second. Truncate its time, or use a bound Locker.
 //   - A tick that is due while Redis restarts, unless Redis is back before the lease expires, and
 //     limit exceeds the downtime plus Config.MaxTTL.
 //   - On a server that may evict keys, the first tick of all, and a tick a month after the last.
@@ -33,8 +35,9 @@ import (
 // While a call waits, gocron drops the job's further ticks, or queues them under LimitModeWait. The
 // call also occupies a slot of WithLimitConcurrentJobs, so the same can happen to other jobs.
 //
-// A DurationJob is due at another time on each replica. If its call waits, a change of leader can
-// add a run.
+// A DurationJob and WithStartImmediately are due at another time on each replica. If that time
+// happens to be early in a second, the call waits, and a change of leader can add a run. So do not
+// rely on a deploy to run such a job, or not to run it.
 //
 // If Update ends a wait, gocron may skip the job's next tick on that replica, in silence. With a
 // healthy leader, only a DurationJob or WithStartImmediately waits long enough to make that likely.
@@ -103,11 +106,15 @@ func (w *tickWaits) unlock() {
 	reports := w.tracker.Reports()
 	w.mu.Unlock()
 	for _, r := range reports {
-		log := w.elector.tickLog.Doubtful
-		if r.Started {
-			log = w.elector.tickLog.Late
+		since, until := time.Unix(0, int64(r.Since)), time.Unix(0, int64(r.Until))
+		switch {
+		case r.Queued:
+			w.elector.tickLog.Queued(since, until)
+		case r.Started:
+			w.elector.tickLog.Late(since, until, r.Reason)
+		default:
+			w.elector.tickLog.Doubtful(since, until, r.Reason)
 		}
-		log(time.Unix(0, int64(r.Since)), time.Unix(0, int64(r.Until)), r.Reason)
 	}
 }
 

@@ -574,3 +574,43 @@ func TestTheReleaseOfALostLeaseStillCausesTheWarning(t *testing.T) {
 		e.want(0, "after the lease expired")
 	})
 }
+
+// Two jobs are due at 1:10 and share a slot for 50 s each. Another job is due at 4:00.
+func TestANewLeaderWarnsOfItsPredecessorsQueue(t *testing.T) {
+	t.Parallel()
+	const warning = "still had queued on the previous leader"
+	for at, want := range map[time.Duration]string{
+		75 * time.Second: "tick may not have run", 115 * time.Second: warning, 250 * time.Second: "",
+	} {
+		inElection(t, at.String(), func(e *election) {
+			e.slots = gocron.LimitModeWait
+			e.crontab("0 4 * * * *")
+			both := []contender{e.join(), e.join()}
+			for _, r := range append(both, both...) {
+				_, err := r.NewJob(gocron.CronJob("10 1 * * * *", true),
+					gocron.NewTask(time.Sleep, 50*time.Second))
+				e.ok(err)
+			}
+			e.sleepUntil(at)
+			e.ok(both[0].Close())
+			e.sleepUntil(260 * time.Second)
+			e.want(1, want)
+		})
+	}
+}
+
+// The standbys' timers fire early in a second, so their calls wait for a mark that never comes.
+func TestAHandoverDoubtsNoTickOfADurationJob(t *testing.T) {
+	t.Parallel()
+	inElection(t, "after their waits", func(e *election) {
+		e.when = func() gocron.JobDefinition { return gocron.DurationJob(2 * time.Minute) }
+		leader := e.join()
+		time.Sleep(3 * time.Second)
+		e.join()
+		e.join()
+		e.sleepUntil(165 * time.Second)
+		e.ok(leader.Close())
+		e.sleepUntil(200 * time.Second)
+		e.want(1, "")
+	})
+}

@@ -395,3 +395,66 @@ func TestTicksLostInALongFirstQuarantineAreLogged(t *testing.T) {
 		}
 	})
 }
+
+func TestASkippedTickNamesTheRunAsItsCause(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		r, log := f.loggingReplica("a", slog.LevelWarn)
+		r.job("job", everyMinute(), 70*second)
+		r.Start()
+		f.sleepUntil(140 * second)
+		r.stop()
+		if len(log.lines("held for a run of the job")) != 1 || log.lines("the caller") != nil {
+			f.Errorf("got %s, want the run as the cause", log)
+		}
+	})
+}
+
+// A run lasts from 60 s to 64 s, and its replica loses the nodes just before the end.
+func TestAnUnconfirmedResultIsLogged(t *testing.T) {
+	const line = "job=job at=2000-01-01T00:01:00.000Z result="
+	for name, c := range map[string]struct {
+		attempts, cut, want int
+		patience            time.Duration // of Shutdown
+	}{
+		"one attempt":         {1, 3, 1, time.Minute},
+		"several attempts":    {3, 3, 1, time.Minute},
+		"Shutdown gives up":   {1, 3, 1, 1100 * time.Millisecond},
+		"a majority confirms": {1, 1, 0, time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				r, log := f.loggingReplica("a", slog.LevelWarn)
+				r.job("job", everyMinute(), 4*second, WithAttempts(c.attempts))
+				r.Start()
+				f.sleepUntil(63 * second)
+				for _, n := range f.nodes.Nodes()[:c.cut] {
+					n.Cut()
+				}
+				ctx, cancel := context.WithTimeout(f.Context(), c.patience)
+				defer cancel()
+				_ = r.Shutdown(ctx)
+				if len(log.lines(line+"succeeded")) != c.want {
+					f.Errorf("got %s, want %d lines with the result", log, c.want)
+				}
+				time.Sleep(time.Minute)
+			})
+		})
+	}
+	t.Run("a bound Locker", func(t *testing.T) {
+		withFleet(t, func(f *fleet) {
+			log := new(logBuffer)
+			c, err := f.nodes.Client(redlock.Config{Logger: slog.New(slog.NewTextHandler(log, nil))})
+			f.must(err)
+			p := f.lockerReplicaOn(c, "a")
+			p.job("job", everyMinute(), time.Minute, 4*second)
+			p.bind()
+			p.Start()
+			f.sleepUntil(63 * second)
+			f.powerCut(20*second, 0)
+			p.stop()
+			if len(log.lines(line+"ended")) != 1 {
+				f.Errorf("got %s, want one line with the result", log)
+			}
+		})
+	})
+}

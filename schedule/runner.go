@@ -88,6 +88,7 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		event.Took = time.Since(began)
 		untrack()
 		event.Err = withCause(ctx, ErrRunCanceled, event.Err)
+		settle := r.tickLog.SendingResult(j.name, tick.At, resultText(event.Err))
 		event.Err = r.storeResult(ctx, j, g, event)
 		cancel(nil)
 		j.active.Add(-1)
@@ -96,7 +97,7 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		r.logEnd(j, event, stack)
 		r.observer.ended(event)
 		g.Slot.Release()
-		g.AwaitResult() // the process may end as soon as Shutdown returns
+		settle(g.AwaitResult()) // the process may end as soon as Shutdown returns
 		if j.row != nil && j.isDeleted() {
 			j.row.source.Deleted(j.name) // the result has listed the job again
 		}
@@ -143,6 +144,14 @@ func outcomeOf(err error) string {
 		return script.OutcomeFail
 	}
 	return script.OutcomeOK
+}
+
+// resultText describes for the log what a job has returned.
+func resultText(err error) string {
+	if err != nil {
+		return "failed: " + safetext.ShortError(err).Error()
+	}
+	return "succeeded"
 }
 
 // discard records a grant as failed without running it.

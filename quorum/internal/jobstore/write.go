@@ -54,8 +54,23 @@ const (
 // sent together with the release of the run lock. sent is closed once a majority has the write, or
 // all nodes have answered or timed out.
 func (s *Store) WriteResult(r Result) (sent <-chan struct{}) {
-	return s.submit(&pendingWrite{command: s.commands.Result(r.Job, r.Schedule, r.Tick, r.Result),
-		until: time.Now().Add(retryPeriod)})
+	return s.submit(s.resultWrite(r))
+}
+
+// SendResult is like WriteResult. confirmed waits for at most NodeTimeout, and says whether a
+// majority has the result.
+func (s *Store) SendResult(r Result) (confirmed func() bool) {
+	w := s.resultWrite(r)
+	sent := s.submit(w)
+	return func() bool {
+		<-sent
+		return int(w.accepted.Load()) >= s.majority
+	}
+}
+
+func (s *Store) resultWrite(r Result) *pendingWrite {
+	return &pendingWrite{command: s.commands.Result(r.Job, r.Schedule, r.Tick, r.Result),
+		until: time.Now().Add(retryPeriod)}
 }
 
 // Announce sends an announcement to all nodes, as WriteResult sends a result.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
@@ -35,9 +36,9 @@ type Grant struct {
 	Missed     bool // a catch-up run
 	Repeatable bool // the tick gets another attempt unless a run result is stored
 
-	owner    string // owner token of the claim
-	recorder *Recorder
-	sent     <-chan struct{} // set by RecordResult
+	owner     string // owner token of the claim
+	recorder  *Recorder
+	confirmed func() bool // set when the result is sent; see AwaitResult
 }
 
 // newGrant returns the Grant for a claim that was won.
@@ -54,17 +55,13 @@ const MaxErrorLen = 200
 // run lock, so that both messages can share a batch.
 func (g *Grant) RecordResult(outcome string, began time.Time, took time.Duration, err error) {
 	if g.recorder.KeepsResults() {
-		g.sent = g.recorder.engine.Jobs().WriteResult(g.resultWrite(outcome, began, took, err))
+		g.confirmed = g.recorder.engine.Jobs().SendResult(g.resultWrite(outcome, began, took, err))
 	}
 }
 
-// AwaitResult waits until the result of RecordResult has reached the nodes, if there is one. It
-// blocks for at most NodeTimeout.
-func (g *Grant) AwaitResult() {
-	if g.sent != nil {
-		<-g.sent
-	}
-}
+// AwaitResult waits until the result of RecordResult has reached the nodes, for at most
+// NodeTimeout. It returns false if a result was sent, and no majority has confirmed it.
+func (g *Grant) AwaitResult() bool { return g.confirmed == nil || g.confirmed() }
 
 // RecordRetry sends the nodes the error of a failed call, the number of failed calls, and the time
 // of the next call. It does not block.
@@ -94,8 +91,11 @@ func (g *Grant) ConfirmResult(
 	outcome string, began time.Time, took time.Duration, err error,
 ) {
 	write := g.resultWrite(outcome, began, took, err)
+	var stored atomic.Bool
+	g.confirmed = stored.Load
 	settled := func(ctx context.Context) bool {
 		confirmed, err := g.recorder.engine.CommitResult(ctx, write)
+		stored.Store(confirmed)
 		return confirmed || err != nil
 	}
 	for !settled(context.WithoutCancel(ctx)) {

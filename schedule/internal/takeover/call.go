@@ -9,7 +9,9 @@ import (
 
 const (
 	// cronDelay is how late in a second a standby's call may be and still wait. Crontabs are due on
-	// whole seconds. Other calls have no counterpart on the leader, so no mark would end their wait.
+	// whole seconds. Most other calls have no counterpart on the leader, so no mark would end their
+	// wait, which occupies a slot of gocron and can add a run. A OneTimeJob has a counterpart, but
+	// its call looks like the first of a DurationJob.
 	cronDelay = 250 * time.Millisecond
 	// minStep is the smallest difference between the two clocks that counts as a step.
 	minStep = 20 * time.Millisecond
@@ -44,6 +46,7 @@ type job struct {
 	early bool          // its timer has fired early in a second
 
 	idle, firstWait *Report // see reporter
+	matched         bool    // a leader has started a job at the time of one of its calls
 }
 
 // A delay is something that can keep gocron from asking for the ticks that are due.

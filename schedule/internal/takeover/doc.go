@@ -20,6 +20,7 @@
 //
 //   - The leader that failed has started any job since the tick was due, or just before. A standby
 //     cannot see which job, so the tick may only have been queued there.
+//   - The tick was not due in the first 250 ms of a second.
 //   - gocron did not ask within 250 ms of the tick, because the process started later or an earlier
 //     call was waiting.
 //   - The new leader ran this job in an earlier term, and another leader has since run only other

@@ -22,6 +22,7 @@ var (
 type Report struct {
 	Since, Until time.Duration
 	Started      bool // the first tick has started late; otherwise it may not have run
+	Queued       bool // the ticks are lost only if the previous leader still had them queued
 	Reason       error
 }
 
@@ -29,8 +30,9 @@ type Report struct {
 type reporter struct {
 	reports   []Report
 	beginsAt  time.Duration // see AwaitNewNodes
-	refusedAt time.Duration // when a call has last waited in vain
+	refusedAt time.Duration // when a call for a common tick has last waited in vain
 	unsure    *Report       // the last tick that only a working leader can have run
+	queued    *Report       // the last ticks that the leader's gocron has probably had to queue
 
 	leader      string        // the holder of the lease at the last read, if it had a majority
 	leaderSince time.Duration // when a read has first shown that
@@ -60,17 +62,34 @@ func (t *Tracker) reportRead(seen []Node) {
 	if t.leaderRan = ran[leader]; leader != t.leader {
 		t.leader, t.leaderSince = leader, t.now.Wall
 	}
-	if r := t.unsure; r != nil && t.leads() {
-		if t.unsure = nil; t.now.Wall-r.Until < t.limit {
-			t.reports = append(t.reports, *r)
-		}
+	if !t.leads() {
+		return
 	}
+	switch {
+	case t.unsure != nil && t.now.Wall-t.unsure.Until < t.limit:
+		t.reports = append(t.reports, *t.unsure)
+	case t.queued != nil && t.now.Wall-max(t.queued.Until, t.marks.marked) < maxRun:
+		t.reports = append(t.reports, *t.queued)
+	}
+	t.unsure, t.queued = nil, nil
 }
+
+// noteQueue records that the leader may have a call's tick in gocron's queue. The marks do not show
+// when that queue is empty, until the leader starts a later tick on time. So after the limit, a new
+// leader still warns, but says that the queue may have been empty.
+func (t *Tracker) noteQueue(c *Call) {
+	t.unsure = &Report{Since: c.due.Wall, Until: t.now.Wall, Reason: errChanged}
+	t.queued = &Report{Since: c.due.Wall, Until: t.now.Wall, Queued: true}
+}
+
+// isCommon reports whether the leader can be expected to have the call's tick too. A DurationJob is
+// due at other times there, so its calls on a standby say nothing about lost ticks.
+func (c *Call) isCommon() bool { return c.job.matched || c.asked.Wall%time.Minute < cronDelay }
 
 func (t *Tracker) reportBegin(c *Call) {
 	j := c.job
 	if (c.asked.Wall - t.refusedAt).Abs() < queueDelay { // the leader has such a queue too
-		t.unsure = &Report{Since: c.due.Wall, Until: t.now.Wall, Reason: errChanged}
+		t.noteQueue(c)
 	}
 	// A wait for new nodes is reported only if the job's interval shows that it has cost ticks.
 	if r := j.firstWait; r != nil && j.asked.Wall > r.Until {
@@ -84,9 +103,17 @@ func (t *Tracker) reportEnd(c *Call, v Verdict, err error) {
 	r := Report{Since: c.due.Wall, Until: t.now.Wall, Reason: err}
 	late := t.now.Since(c.due) > t.guard
 	sameLeader := t.term == "" && t.leader != "" && t.leaderSince <= c.asked.Wall+t.guard
-	if c.waited && err != nil {
+	matched := v == Marked && (t.marks.marked-c.due.Wall).Abs() <= t.guard
+	if matched && c.waited {
+		c.job.matched = true
+	}
+	if matched && t.queued != nil && c.due.Wall > t.queued.Until+t.guard {
+		t.queued = nil
+	}
+	if c.waited && err != nil && c.isCommon() {
 		t.refusedAt = t.now.Wall
 	}
+	unseen := !sameLeader && (c.isCommon() || t.leader == "" || t.term != "")
 	var warn bool
 	switch v {
 	case Run:
@@ -95,18 +122,20 @@ func (t *Tracker) reportEnd(c *Call, v Verdict, err error) {
 			c.job.firstWait, warn = &r, false
 		}
 	case Marked:
-		matched := (t.marks.marked - c.due.Wall).Abs() <= t.guard
-		warn = t.term != "" || c.waited && !matched && !sameLeader
-		if !warn && t.marks.marked < c.due.Wall-t.guard { // refused only for its possible age
+		warn = t.term != "" || c.waited && !matched && unseen
+		if !warn && c.isCommon() && t.marks.marked < c.due.Wall-t.guard { // for its possible age
 			r.Reason, t.unsure = errChanged, &r
 		}
 	case Lost:
 		warn = c.due.Wall >= t.beginsAt
 	case Canceled:
-		warn = late && !sameLeader
+		warn = late && unseen
 	case Expired:
-		if warn = !sameLeader; sameLeader {
-			r.Reason, t.unsure = errChanged, &r
+		warn = unseen
+		if sameLeader && c.isCommon() {
+			t.noteQueue(c)
+		}
+		if sameLeader {
 			t.reportIdle(c)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
@@ -28,6 +29,8 @@ type Log struct {
 	unreleased summary // run locks whose release was not confirmed
 	doubtful   summary // ticks that no leader is known to have run
 	late       summary // ticks that have waited for a leader
+
+	results sync.Map // its keys are the *result that the nodes have yet to confirm
 }
 
 // New returns a Log that writes to logger.
@@ -67,8 +70,9 @@ func newFailures(logger *slog.Logger) summary {
 // NewForLocker is like New, for a Locker, which has no manual runs and no catch-up.
 func NewForLocker(logger *slog.Logger) *Log {
 	l := New(logger)
-	l.missed.advice = "no replica ran it: if gocron's limits delay or drop runs, remove them;" +
-		" to catch up or rerun ticks, use schedule.New"
+	l.missed.advice = "no replica ran it: look for an outage or a restart of the nodes; otherwise," +
+		" if gocron's limits delay or drop runs, remove them; to catch up or rerun ticks, use" +
+		" schedule.New"
 	return l
 }
 
@@ -146,6 +150,14 @@ func (l *Log) Doubtful(since, until time.Time, err error) {
 	l.doubtful.add("", since, until, 1, err)
 }
 
+// Queued logs that the previous leader may have left ticks of the given period in gocron's queue.
+func (l *Log) Queued(since, until time.Time) {
+	l.logger.Warn(
+		"schedule: ticks that gocron still had queued on the previous leader, if any, are lost",
+		"since", since.UTC(), "until", until.UTC(), "advice", "check that the jobs that were due then"+
+			" have run; to keep waiting ticks across deploys, use a bound Locker or schedule.New")
+}
+
 // Late logs a tick that has waited for a leader during the given period.
 func (l *Log) Late(since, until time.Time, err error) {
 	l.late.add("", since, until, 1, err)
@@ -166,6 +178,7 @@ func (l *Log) Flush() {
 	l.unreleased.flush()
 	l.doubtful.flush()
 	l.late.flush()
+	l.flushResults()
 }
 
 // FlushMissed is like Flush, but only for missed and lost ticks.
