@@ -45,7 +45,7 @@ func (h *Hold) ExtendContext(ctx context.Context, ttl time.Duration, renewCounte
 ) {
 	e := h.engine
 	h.raiseTTL(ttl)
-	started := e.settings.Clock.Now()
+	started, asked := e.settings.Clock.Now(), h.Voters()
 	r := &round{engine: e, kind: extendKind, caller: ctx}
 	r.decided = func(r *round) {
 		extension := Extension{Started: started}
@@ -64,13 +64,15 @@ func (h *Hold) ExtendContext(ctx context.Context, ttl time.Duration, renewCounte
 				missing |= 1 << i // the key is missing, or the node was not asked
 			}
 		}
-		complete(missing)
+		// Repairing a node again that was repaired meanwhile would keep it out of the next extend too.
+		repaired := h.Voters() &^ asked
+		complete(missing &^ repaired)
 	}
 	timeout := e.requestTimeout(ttl)
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, max(time.Until(deadline), e.settings.NodeTimeout))
 	}
-	r.send(e.commands.Extend(h.name, h.token, ttl, renewCounter), h.Voters(), h.Touched(), timeout)
+	r.send(e.commands.Extend(h.name, h.token, ttl, renewCounter), asked, h.Touched(), timeout)
 }
 
 // Repair sets the key on nodes that lack it. It does not block, and does nothing after Release. A

@@ -153,3 +153,16 @@ func TestSplitVoteOnFiveNodesDoesNotWaitForANodeThatIsKnownToBeSilent(t *testing
 		f.wantTook(began, 3*trip, 10*trip)
 	})
 }
+
+// Each repair is answered while the next renewal is in flight, which has not asked that node.
+func TestRepairThatOverlapsARenewalCountsInTheNext(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		u := f.userWithTrips(time.Second, time.Second, time.Second)
+		f.nodes[2].Set("order", "loser", redlock.DefaultTTL/3+time.Second)
+		l := f.mustLock(u, "order")
+		f.nodes[0].Faults().Down(true)
+		time.Sleep(2 * redlock.DefaultTTL)
+		f.wantHeld(l)
+	})
+}
