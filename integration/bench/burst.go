@@ -134,7 +134,7 @@ func (c burstCase) turn(
 	}
 	defer func() { err = errors.Join(err, replica.stop()) }()
 
-	setUpTime := 2*time.Second + time.Duration(c.jobs)*time.Millisecond/2
+	setUpTime := 3*time.Second + time.Duration(c.jobs)*time.Millisecond/2
 	due, runs := time.Now().Add(setUpTime).Truncate(time.Second), newRunTally(1, c.jobs)
 	everyMinute := gocron.CronJob(fmt.Sprint(due.Second(), " * * * * *"), true)
 	for i := range c.jobs {
