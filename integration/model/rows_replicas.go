@@ -26,6 +26,9 @@ func replicasRows() []Row {
 	first, absence3, absence4 := pair, three, four
 	first.Alone, first.Restarts = true, 1
 	absence3.Absences, absence4.Absences = 1, 1
+	pairTick, threeTick, clusterTick := first, three, three
+	pairTick.Tick, threeTick.Tick, clusterTick.Tick, clusterTick.Cluster = true, true, true, true
+	noOverlap := func(r *replicas.Rules) { r.DoubtsTheOverlap = false }
 	need := func(n replicas.Need) func(*replicas.Rules) {
 		return func(r *replicas.Rules) { r.Need = n }
 	}
@@ -40,6 +43,13 @@ func replicasRows() []Row {
 			func(r *replicas.Rules) { r.ExtendChecksQuarantine = false }),
 		replicasRow("pair/lag ignored", pair, breaks(twice, 459),
 			func(r *replicas.Rules) { r.WaitForLag = false }),
+		replicasRow("pair/an admission reaches the old primary", pair, breaks(twice, 4_603),
+			func(r *replicas.Rules) { r.StampsAdmissions = false }),
+		replicasRow("tick, pair", pairTick, holds(72_546)),
+		replicasRow("tick, pair/overlap ignored", pairTick, breaks("two runs", 46_323), noOverlap),
+		replicasRow("tick, 3 servers", threeTick, holds(106_007)),
+		replicasRow("tick, cluster", clusterTick, holds(293_597)),
+		replicasRow("tick, cluster/overlap ignored", clusterTick, breaks("two runs", 49_489), noOverlap),
 		replicasRow("first replica, restart", first, holds(30_752)),
 		replicasRow("3 servers", three, holds(42_623)),
 		replicasRow("3 servers/quarantine starts without a majority", three, breaks(twice, 33_119),

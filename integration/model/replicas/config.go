@@ -29,6 +29,10 @@ type Rules struct {
 	// NeverFewer: the stored number of servers falls only by the rules below. Otherwise it
 	// drops by one when a server is missing and more than half are connected.
 	NeverFewer bool
+	// StampsAdmissions: an admission takes effect only on the server that it is meant for.
+	StampsAdmissions bool
+	// DoubtsTheOverlap: a new dataset runs no tick that was due within the lag of its admission.
+	DoubtsTheOverlap bool
 
 	// In a Redis Cluster a primary does lower the stored number, to that of its connected servers.
 	// The next three rules say when.
@@ -75,6 +79,7 @@ const (
 func Sound() Rules {
 	return Rules{ExtendChecksNeed: true, AdmitChecksNeed: true, WaitForLag: true,
 		ExtendChecksQuarantine: true, OnlyPairs: true, NeverFewer: true,
+		StampsAdmissions: true, DoubtsTheOverlap: true,
 		AllListedConnected: true, NotAfterPromotion: true, NoSlotlessPrimary: true,
 		NewConnection: true, NoSilentReplica: true, NoGap: true, PromotedNeedsHalf: true,
 		WaitForAddress: true, QuarantineBeforeRecount: true, DoubtsThePause: true}
@@ -90,6 +95,8 @@ type Config struct {
 	// Promotions, Restarts and Absences limit how many of each may happen. An absent replica
 	// follows no primary, and may come back.
 	Promotions, Restarts, Absences uint8
+	// Tick replaces the lock with a tick that must run at most once. It needs LastTime.
+	Tick bool
 
 	// Cluster makes the servers a shard of a Redis Cluster. A primary that is cut off keeps taking
 	// writes, as if cluster-node-timeout were infinite.

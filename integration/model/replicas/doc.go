@@ -1,6 +1,7 @@
 // Package replicas models one node of the quorum that has Redis replicas. The node has up to four
 // servers. Any replica may be promoted while the old primary keeps running and clients reach both.
-// The node's vote must never count for two holders at once (G3 in package guard).
+// The node's vote must never count for two holders at once (G3 in package guard), or for two
+// runs of a tick.
 //
 // Clients ask only primaries. A promoted server keeps the locks that it has copied, but has a new
 // dataset identity that no client has admitted yet. The same is true of a server that restarts with

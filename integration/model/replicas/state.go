@@ -6,6 +6,7 @@ type State struct {
 	servers [maxServers]server
 	holds   [3]uint8 // by client, from 1: when its lock ends
 	epoch   uint8    // promotions so far
+	tick    tick
 
 	promotions, restarts, absences, removals uint8 // the remaining fault budget
 
@@ -28,6 +29,8 @@ type server struct {
 
 	owner uint8 // of the lock, and when the key expires
 	until uint8
+
+	hasTick bool // it has the record of the tick
 
 	view view // its lists are only for a cluster
 
@@ -87,7 +90,7 @@ func (m *model) Violation(s State) string {
 	if s.holds[1] != 0 && s.holds[2] != 0 {
 		return "two holders"
 	}
-	if s.pauseTick.runs > 1 {
+	if s.tick.runs > 1 || s.pauseTick.runs > 1 {
 		return "two runs"
 	}
 	return ""

@@ -19,6 +19,7 @@ func (m *model) Next(s State, steps *search.Steps[State]) {
 	for i := range m.Servers {
 		if s.isPrimary(i) && m.hasClients(&s, i) {
 			m.admit(s, i, steps)
+			m.misdirect(s, i, steps)
 			m.serve(s, i, steps)
 		}
 		if s.isPrimary(i) {
@@ -56,6 +57,12 @@ func (m *model) serve(s State, i int, steps *search.Steps[State]) {
 	v := s.servers[i]
 	votes := v.admitted && (v.since == 0 || v.since+quarantine <= s.now)
 	enough := m.needMet(&s, i)
+	if m.Tick {
+		if votes && enough {
+			m.tickSteps(s, i, steps)
+		}
+		return
+	}
 	for c := uint8(1); c <= 2; c++ {
 		t := s
 		t.servers[i].owner, t.servers[i].until, t.holds[c] = c, s.now+ttl, s.now+ttl
