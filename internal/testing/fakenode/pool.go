@@ -3,6 +3,7 @@ package fakenode
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 )
@@ -50,9 +51,10 @@ func (p *Pool) Fresh() bool { return false }
 // Close does nothing.
 func (p *Pool) Close() error { return nil }
 
-// FailOver promotes the only Redis replica of n, and returns it. n keeps running as a primary.
+// FailOver promotes a Redis replica of n, and returns it. n keeps running as a primary, alone.
 func (n *Node) FailOver() *Node {
 	promoted := New("replica-of-" + n.name)
+	promoted.StepClock(n.Now().Sub(promoted.Now()) + time.Microsecond) // no two clocks are equal
 	promoted.Demote(n)
 	promoted.Promote()
 	n.ShowReplicas(0, 0)

@@ -84,6 +84,9 @@
 // are renamed, edited, disabled, skipped and backfilled, or lose the option for a while. Their
 // periods must not overlap, and each gap must end at such an act and be in the log.
 //
+// TestFailovers is the only simulation in which a node has two primaries at once. It excuses
+// nothing: no tick runs twice, ticks resume, and exactly once leaves none out.
+//
 // TestElectors simulates five replicas that ask an Elector at every tick, and that resign, crash
 // and freeze close to ticks. It simulates 15 minutes with each of a few seeds.
 //
