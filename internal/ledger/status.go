@@ -187,8 +187,8 @@ func (f TickStatus) describe() string {
 		return "no replica ran it"
 	case StatusLost:
 		if by == "" {
-			return "lost: most nodes restarted after it was due, or evicted its record, so it is" +
-				" unknown whether it ran"
+			return "lost: most nodes restarted after it was due, had just failed over, or evicted" +
+				" its record, so it is unknown whether it ran"
 		}
 		return "lost: began on " + strings.TrimSuffix(run, ",") +
 			", but no result is recorded; that replica crashed, stalled or lost its connection"

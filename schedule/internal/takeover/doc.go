@@ -27,6 +27,7 @@
 //     jobs, or Redis has lost its marks. The call may then be for an old tick in gocron's queue.
 //   - The old leader's clock was set back shortly before its last run.
 //   - The tick was due during a restart of Redis that outlasted the lease.
+//   - The tick was due within 13 s after a failover, when the old primary may still have voted.
 //   - The nodes cannot show that they have kept their data: nodes are joining, the restart guard is
 //     off, or Redis refuses INFO or may have evicted the mark.
 //
