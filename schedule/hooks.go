@@ -96,7 +96,7 @@ func (h *hooks) firedTick(ctx context.Context) (claim.Tick, error) {
 	}
 	runTimes := func(n int) ([]time.Time, error) { return h.times.runTimes(h.job, n) }
 	// Shutdown stops gocron only after Lock has returned, so gocron still answers.
-	times, err := gocronx.FindDue(runTimes, h.clock.Now())
+	times, err := gocronx.FindDuePatiently(ctx, runTimes, h.clock.Now())
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return claim.Tick{}, err
 	}

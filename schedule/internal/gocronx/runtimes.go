@@ -83,7 +83,7 @@ func AwaitDue(
 	}
 	got := make(chan result, 1)
 	go func() {
-		runTimes, err := findDuePatiently(ctx, nextRuns, now())
+		runTimes, err := FindDuePatiently(ctx, nextRuns, now())
 		got <- result{times: runTimes, err: err}
 	}()
 	select {
@@ -97,9 +97,9 @@ func AwaitDue(
 // maxBusyTries is how often a busy scheduler is asked. Each try takes a second.
 const maxBusyTries = 10
 
-// findDuePatiently is like FindDue, but asks a busy scheduler again. In a burst, all jobs wait for
+// FindDuePatiently is like FindDue, but asks a busy scheduler again. In a burst, all jobs wait for
 // its one goroutine, and NextRuns gives up long before their Grace ends.
-func findDuePatiently(ctx context.Context, nextRuns Lister, now time.Time) (RunTimes, error) {
+func FindDuePatiently(ctx context.Context, nextRuns Lister, now time.Time) (RunTimes, error) {
 	for try := 1; ; try++ {
 		times, err := FindDue(nextRuns, now)
 		if !errors.Is(err, gocron.ErrSchedulerBusy) || try == maxBusyTries || ctx.Err() != nil {
