@@ -284,6 +284,9 @@ func (g *Guard) handleAdmission(
 	case reply.Letter == script.TooFewServers:
 		replicas := reply.Servers - 1
 		missing := replicas - state.Replicas
+		g.mu.Lock()
+		g.expectedID = "" // or the next request would only learn that the dataset has changed
+		g.mu.Unlock()
 		return g.refuse(g.recount.newMissingReplicasError(replicas, missing)), nil
 	case reply.Letter == script.Exists && mode == modeReadOnly:
 		return g.refuse(errNeverAdmitted), nil
