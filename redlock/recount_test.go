@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -233,5 +234,23 @@ func TestStopSaysWhenAndHowItEnds(t *testing.T) {
 		r.wantLogged("redis_replicas_before=1 redis_replicas=0", 1)
 		r.wantLogged("quorum restored", 1)
 		r.wantLogged("lost its data", 0)
+	})
+}
+
+// The command's client is read-only.
+func TestReadOnlyClientShowsTheWaitButDoesNotAdvanceIt(t *testing.T) {
+	withReplicas(t, 1, func(r *replicated) {
+		r.primary.ShowReplicas(0, 0)
+		time.Sleep(30 * time.Second)
+		r.Close()
+		cfg := redlock.Config{Prefix: "{shop}:"}
+		sealed.Open(&cfg).ReadOnly = true
+		for _, want := range []string{"resumes by itself", "resumes by itself", "without clients"} {
+			err := r.processAt(r.primary.Address(), cfg).Nodes(r.Context())[0].Err
+			if !strings.Contains(fmt.Sprint(err), want) {
+				r.Errorf("got %v, want %q in it", err, want)
+			}
+			time.Sleep(20 * time.Second)
+		}
 	})
 }

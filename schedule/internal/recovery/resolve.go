@@ -145,7 +145,8 @@ func (r *Report) Error() string {
 	}
 	if r.dataLoss {
 		text += ": most nodes have restarted, failed over or been replaced since then or just" +
-			" before, or have evicted the job's records, so it is unknown whether the tick ran"
+			" before, or have lost Redis replicas or evicted the job's records," +
+			" so it is unknown whether the tick ran"
 	}
 	if r.dataLoss && r.hint {
 		text += " (to catch up such ticks in the future, add WithCatchUpAfterRestart;" +
