@@ -154,6 +154,17 @@ func (w *wire) interrupt() {
 // Redis answers in order, so they end with the echo of a random word. No call may be in progress.
 func (w *wire) catchUp(deadline time.Time) error {
 	w.interrupted.Store(false)
+	for {
+		err := w.ping(deadline)
+		if !errors.Is(err, os.ErrDeadlineExceeded) || !time.Now().Before(deadline) {
+			return err
+		}
+	}
+}
+
+// ping sends a new word, and reads up to its echo. After what may be an error reply, it waits only
+// for ProbeInterval: a server that is busy or loading refuses the ping, and must be asked again.
+func (w *wire) ping(deadline time.Time) error {
 	if err := w.SetDeadline(deadline); err != nil {
 		return err
 	}
@@ -167,6 +178,9 @@ func (w *wire) catchUp(deadline time.Time) error {
 		n, err := w.Read(chunk)
 		if err != nil {
 			return err
+		}
+		if bytes.ContainsRune(chunk[:n], '-') && time.Until(deadline) > ProbeInterval {
+			_ = w.SetReadDeadline(time.Now().Add(ProbeInterval)) // fails only on a closed socket
 		}
 		tail = append(tail[max(0, len(tail)-len(echo)):], chunk[:n]...)
 	}

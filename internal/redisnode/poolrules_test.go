@@ -129,6 +129,22 @@ func TestConnectionsOutlastAStallAndRefusedProbes(t *testing.T) {
 	})
 }
 
+// Redis is silent at the start of a long script, and then refuses what it has received.
+func TestConnectionsInDoubtReturnAfterARefusedPing(t *testing.T) {
+	t.Parallel()
+	withoutNewConnections(t, 3, func(s *pipeServer) {
+		s.locked(func() { s.busy = "BUSY running a script" })
+		s.freeze(2 * pipeTimeout)
+		_, _ = s.call(s.within(pipeTimeout), "name")
+		time.Sleep(5 * pipeTimeout)
+		s.locked(func() { s.busy = "" })
+		time.Sleep(2 * ProbeInterval)
+		s.burst(3)
+		time.Sleep(maxDoubt)
+		s.wantOpen(3)
+	})
+}
+
 // The engine abandons a request just before its call times out, or long before for a short lock.
 func TestDroppedConnectionsFailOnlyOneCall(t *testing.T) {
 	t.Parallel()
