@@ -1,6 +1,8 @@
 package redlock_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -253,4 +255,50 @@ func TestReadOnlyClientShowsTheWaitButDoesNotAdvanceIt(t *testing.T) {
 			time.Sleep(20 * time.Second)
 		}
 	})
+}
+
+// The gap in the checks is too short to end them, but long enough for the successor to vote.
+func TestRollbackAtTheEndOfTheWaitLeavesOneHolder(t *testing.T) {
+	withReplicas(t, 1, func(r *replicated) {
+		successor := r.primary.FailOver()
+		time.Sleep(minRecount - 5*time.Second)
+		r.address.MoveTo(successor)
+		moved := r.processAt(successor.Address(), redlock.Config{Prefix: "{shop}:"})
+		time.Sleep(promotedQuarantine + time.Second/10)
+		l, err := moved.TryLock(r.Context(), "k", redlock.WithoutRenewal())
+		r.wantErr(err)
+
+		r.address.MoveTo(r.primary)
+		r.restartAt(r.primary)
+		r.awaitVote()
+		r.wantErr(r.try())
+		if l.Context().Err() == nil {
+			r.Error("the lock had two holders")
+		}
+	})
+}
+
+// A fullServer accepts no further connection.
+type fullServer struct{ *fakenode.Address }
+
+func (fullServer) Redial(context.Context, func(context.Context, redisnode.Node) error) error {
+	return errors.New("max number of clients reached")
+}
+
+func TestStopPromisesNoEndWhileChecksFail(t *testing.T) {
+	t.Parallel()
+	for name, server := range map[string]func(*replicated) *fakenode.Node{
+		"removed":       func(r *replicated) *fakenode.Node { return r.primary },
+		"promoted half": func(r *replicated) *fakenode.Node { return r.promote(1) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withReplicas(t, 3, func(r *replicated) {
+				r.Close()
+				r.primary.ShowReplicas(1, 0)
+				r.process = r.processAt(fullServer{server(r).Address()}, redlock.Config{Prefix: "{shop}:"})
+				time.Sleep(2 * maxRecount)
+				r.wantStop("checks on a new connection fail (max number of clients")
+			})
+		})
+	}
 }

@@ -74,4 +74,13 @@ var recountMutants = []Mutant{
 		Package: "./schedule/status",
 		Run:     "^TestTicksOfARecountAreShownAsLostAndNotCaughtUp$",
 	},
+	{
+		Name:    "recount: a gap counts as quarantine",
+		Rule:    "another primary may have voted between two checks",
+		File:    "internal/script/recount.lua",
+		Old:     "then quarantinedAt = 0 end",
+		New:     "then end",
+		Package: "./redlock",
+		Run:     "^TestRollbackAtTheEndOfTheWaitLeavesOneHolder$",
+	},
 }

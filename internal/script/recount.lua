@@ -56,8 +56,10 @@ goneAt, quarantinedAt = tonumber(goneAt), tonumber(quarantinedAt)
 local counts = ARGV[1] == 'check'
 local letter = (counts or goneAt > 0) and '~' or '?'
 if goneAt == 0 then goneAt = now end
-if quarantinedAt == 0 and now >= goneAt + wait then quarantinedAt = now end
 local maxTTL = node[4] * 1000
+-- Since the last check, another server may have had the address for long enough to vote.
+if age >= ARGV[2] * 1000 + maxTTL then quarantinedAt = 0 end
+if quarantinedAt == 0 and now >= goneAt + wait then quarantinedAt = now end
 local votesAt = math.max(goneAt + wait, quarantinedAt) + maxTTL + ARGV[2] * 1000
 
 if counts and now >= votesAt then

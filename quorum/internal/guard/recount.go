@@ -154,7 +154,7 @@ func (r *recount) ask(
 	}
 	reply, err = script.ParseRecount(batch.Calls[0].Reply)
 	if err == nil {
-		r.store(r.obstacleOf(reply), reply.Left)
+		r.store(obstacleOf(reply), reply.Left)
 	}
 	return reply, err
 }
@@ -175,13 +175,13 @@ func obstacleIn(server redisnode.ServerInfo, state redisnode.Replication) error 
 }
 
 // obstacleOf returns why the node's record does not let the number fall, or nil.
-func (r *recount) obstacleOf(reply script.RecountReply) error {
+func obstacleOf(reply script.RecountReply) error {
 	switch {
 	case reply.Letter == script.Interrupted:
 		return errInterrupted
 	case reply.Letter == script.WrongDataset:
 		return errOtherDataset
-	case reply.Letter == script.Unchecked && r.settings.ReadOnly: // any other client will check
+	case reply.Letter == script.Unchecked:
 		return errUnchecked
 	}
 	return nil
@@ -210,10 +210,12 @@ func (r *recount) current() outlook {
 		o.obstacle = errNoPlainAddress
 	case r.failure == errAddressMoved:
 		o.obstacle = errAddressMoved
-	case r.failure != nil && o.obstacle == errInterrupted:
+	case r.failure != nil && (o.obstacle == errInterrupted || o.obstacle == errUnchecked):
 		o.obstacle = fmt.Errorf("checks on a new connection fail (%w)", r.failure)
 	case o.readAt.IsZero():
 		o.obstacle = errUnchecked
+	case o.obstacle == errUnchecked && !r.settings.ReadOnly: // this client is about to check
+		o.obstacle = nil
 	}
 	return o
 }
