@@ -12,6 +12,7 @@ import (
 // not decided. It limits nothing until begin has seen such a majority.
 type minorityWait struct {
 	began     time.Time        // zero until then
+	pending   vote.Set         // the nodes that had not answered by then
 	awaited   vote.Set         // the nodes that are worth the wait, if others are pending too
 	over      <-chan time.Time // fires when the pending nodes count as failed
 	splitEnds time.Time        // see endsSplit; zero: never
@@ -32,7 +33,7 @@ func (w *minorityWait) update(a *attempt) {
 }
 
 func (w *minorityWait) begin(a *attempt, pending vote.Set) {
-	w.began = time.Now()
+	w.began, w.pending = time.Now(), pending
 	e := a.engine()
 	took := e.settings.Clock.Now().Mono - a.started.Mono
 	patience, limited := e.group.Patience(took)
@@ -60,6 +61,12 @@ func (w *minorityWait) elapsed() time.Duration {
 	return time.Since(w.began)
 }
 
+// wasNeeded reports whether an attempt has won only with a node that it waited for. Its next round
+// needs that node too.
+func (w *minorityWait) wasNeeded(out Outcome, quorum int) bool {
+	return out.Verdict == vote.Won && (out.Voters&^w.pending).Len() < quorum
+}
+
 // endsSplit reports whether a leading contender should stop asking. A contender would have yielded
 // by now, so the other keys probably belong to a holder whose majority includes a failed node.
 func (w *minorityWait) endsSplit(a *attempt) bool {
@@ -72,14 +79,14 @@ func (w *minorityWait) endsSplit(a *attempt) bool {
 }
 
 // pendingMinority returns the nodes that have yet to answer. ok is false until a majority has
-// voted, or will vote once the tick is due. a.hold.mu must be held.
+// voted, or would vote now that the tick is due. a.hold.mu must be held.
 func (a *attempt) pendingMinority() (pending vote.Set, ok bool) {
 	voted := 0
 	for i, v := range a.votes {
 		switch {
 		case v.Kind == vote.Pending:
 			pending |= 1 << i
-		case v.Kind != vote.Failed, a.ballots[i].err == errEarly:
+		case v.Kind != vote.Failed, a.ballots[i].err == errEarly && a.tick.due.Has(i):
 			voted++
 		}
 	}

@@ -18,6 +18,30 @@ type tickVotes struct {
 	known         []vote.Read
 	pause         script.Pause // the newest in any reply
 	periodLead    int64        // the largest in any reply
+	due           vote.Set     // nodes that were asked too early, and have since reached the tick
+}
+
+// dueIn returns how long a node that was asked too early needs at most to reach the tick.
+func (t *tickVotes) dueIn(node int) time.Duration {
+	if t.due.Has(node) {
+		return time.Millisecond
+	}
+	return time.Duration(max(t.at-t.known[node].Time, 1)) * time.Millisecond
+}
+
+// wakeWhenDue wakes await when a node that was asked too early reaches the tick. Until then a new
+// claim would gain nothing, so a slow node is worth the wait. a.hold.mu must be held.
+func (a *attempt) wakeWhenDue(node int) {
+	left := a.tick.dueIn(node)
+	if a.finished || a.ballots[node].err != errEarly || left >= a.engine().NodeTimeout() {
+		return
+	}
+	time.AfterFunc(left, func() {
+		a.hold.mu.Lock()
+		defer a.hold.mu.Unlock()
+		a.tick.due |= 1 << node
+		a.signal()
+	})
 }
 
 // refusedByTickRecord reports whether a split claim should end without asking again. That is the case if
@@ -140,8 +164,7 @@ func (a *attempt) reads() (reads []vote.Read, early time.Duration) {
 		b := &a.ballots[i]
 		switch {
 		case b.err == errEarly:
-			left := time.Duration(a.tick.at-a.tick.known[i].Time) * time.Millisecond
-			waits = append(waits, max(left, time.Millisecond))
+			waits = append(waits, a.tick.dueIn(i))
 		case b.err == nil:
 			missing--
 		}

@@ -205,3 +205,48 @@ func TestOwedTickIsNotTakenByItsOwnLateCommit(t *testing.T) {
 		}
 	})
 }
+
+// The first node does not vote within Grace, so each claim and each commit needs the distant one.
+func TestClaimUsesADistantNodeIfAnotherClockIsFarBehind(t *testing.T) {
+	for _, scene := range []struct{ behind, trip, interval time.Duration }{
+		{behind: 2 * time.Second, trip: 150 * ms, interval: time.Second},
+		{behind: time.Minute, trip: 400 * ms, interval: time.Minute},
+	} {
+		t.Run(scene.behind.String(), func(t *testing.T) {
+			withNetwork(t, func(n *network) {
+				n.nodes[0].StepClock(-scene.behind)
+				c := n.replica(ms, ms, scene.trip)
+				for range 5 {
+					next := time.Now().Add(scene.interval)
+					g, err := c.Claim(n.Context(), NewTick(time.Now(), next, 0))
+					if err != nil {
+						n.Fatalf("got %v, want the tick", err)
+					}
+					_ = g.Lock.Unlock(n.Context())
+					time.Sleep(time.Until(next))
+				}
+			})
+		})
+	}
+}
+
+// The tick is not yet due on the first node, so the claim is won with the distant one.
+func TestClaimThatNeededADistantNodeLastsForItsCommit(t *testing.T) {
+	withNetwork(t, func(n *network) {
+		const trip = 150 * ms
+		c := n.replica(ms, ms, trip)
+		n.nodes[0].StepClock(-20 * ms)
+		for range 5 {
+			next := time.Now().Add(time.Second)
+			g, err := c.Claim(n.Context(), tickOfASecond())
+			if err != nil {
+				n.Fatalf("got %v, want the tick", err)
+			}
+			_ = g.Lock.Unlock(n.Context())
+			time.Sleep(time.Until(next))
+		}
+		if got := n.nodes[1].Count("commit"); got != 5 {
+			n.Errorf("got %d commits for 5 ticks, want one each", got)
+		}
+	})
+}
