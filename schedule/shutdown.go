@@ -15,6 +15,9 @@ import (
 // ignores its context continues and keeps its run lock. If a run calls Shutdown itself, that call
 // waits until ctx ends.
 //
+// If this replica has begun to record a tick, Shutdown waits for the nodes even after ctx has ended.
+// That can take a few seconds if they are slow or silent.
+//
 // Further calls wait for the first one and return the same result. Runs are canceled as soon as
 // the context of any caller ends.
 func (s *Scheduler) Shutdown(ctx context.Context) error {
