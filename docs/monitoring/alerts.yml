@@ -313,7 +313,8 @@ groups:
             {{ range printf "max by (server_address, quorumlock_remedy) (quorumlock_node_replica_wait_seconds{job=%q})" $labels.job
             | query | sortByLabel "server_address" }}{{ .Labels.server_address }} is missing Redis replicas.
             {{ if gt .Value 0.0 }}It votes again by itself in about {{ .Value | humanizeDuration }}.{{ else }}If they were
-            removed permanently, {{ .Labels.quorumlock_remedy }}.{{ end }} {{ end -}}
+            removed permanently, and if no other server is the primary,
+            {{ .Labels.quorumlock_remedy }}.{{ end }} {{ end -}}
             `quorumlock nodes` says why each node does not vote. Restore a majority, and do not
             restart a healthy node. See docs/on-call.md#there-is-no-quorum.
 

@@ -310,7 +310,7 @@ tests:
           - exp_labels: { severity: page, job: shop }
             exp_annotations:
               summary: "Voting nodes: 0. Locks cannot be acquired, and ticks are being missed or lost"
-              description: "r:1 is missing Redis replicas. If they were removed permanently, run `quorumlock admit r:1`. `quorumlock nodes` says why each node does not vote. Restore a majority, and do not restart a healthy node. See docs/on-call.md#there-is-no-quorum."
+              description: "r:1 is missing Redis replicas. If they were removed permanently, and if no other server is the primary, run `quorumlock admit r:1`. `quorumlock nodes` says why each node does not vote. Restore a majority, and do not restart a healthy node. See docs/on-call.md#there-is-no-quorum."
 
   - name: two of three nodes fail in turn; neither OpenTelemetry nor a healthy service hides the outage
     interval: 1m
