@@ -62,6 +62,7 @@ func parseAddr(addr string) (*redis.Options, string, error) {
 	switch {
 	case problem == "":
 		return options, safetext.Text(parts.validName(addr)), nil
+	case !strings.ContainsAny(addr, "=/"): // the patterns below are slow on a huge text
 	case sentinelSetting.MatchString(addr):
 		problem = problemSentinel
 	case urlInList.MatchString(addr):

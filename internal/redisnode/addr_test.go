@@ -328,3 +328,15 @@ func TestSameAddr(t *testing.T) {
 		}
 	}
 }
+
+func TestPasswordOfAURLMayLookLikeASetting(t *testing.T) {
+	t.Parallel()
+	for _, password := range []string{"x;pwd=y", "7a&auth=y", "x,password=y"} {
+		for _, user := range []string{"", "app"} {
+			addr := "redis://" + user + ":" + password + "@127.0.0.1:6379"
+			if err := redisnode.CheckAddr(addr); err != nil {
+				t.Errorf("%s: got %v, want no error", addr, err)
+			}
+		}
+	}
+}

@@ -27,7 +27,7 @@ import (
 // parse returns the go-redis options for the address, or a description of the problem.
 func (p *addrParts) parse(addr string) (options *redis.Options, problem string) {
 	switch {
-	case passwordSetting.MatchString(addr):
+	case p.isConnectionString(addr):
 		return nil, "a connection string is not supported; write redis://:password@host:6379"
 	case p.userWithoutScheme && strings.Contains(p.user, "://"):
 		before, _, _ := strings.Cut(p.user, "://")
@@ -47,6 +47,15 @@ func (p *addrParts) parse(addr string) (options *redis.Options, problem string) 
 		problem = dialProblem(options.Addr)
 	}
 	return options, problem
+}
+
+// isConnectionString reports whether the address has a setting for a password. The password of a
+// URL may contain the same text.
+func (p *addrParts) isConnectionString(addr string) bool {
+	if !p.userWithoutScheme && plainCredentials.MatchString(p.user) {
+		addr = p.rest
+	}
+	return strings.Contains(addr, "=") && passwordSetting.MatchString(addr)
 }
 
 // hasIgnoredText reports whether go-redis would silently drop a part of a URL: the text after a #,
@@ -78,6 +87,9 @@ var urlInList = regexp.MustCompile(`(?i)[\w\]/][\s,;|]+(rediss?|valkeys?|unix):/
 // passwordSetting matches the password of a connection string, as in host:6379,password=secret.
 // After a URL, it could pass for a part of the path, of an option or of the credentials.
 var passwordSetting = regexp.MustCompile(`(?i)(^|[\s,;|]|^[^?]*&)(pass(word|wd)?|pwd|auth)\s*=`)
+
+// plainCredentials matches a user and a password that cannot be read as a host and a port.
+var plainCredentials = regexp.MustCompile(`^(:|[\w.%-]+:\d*[^\d\s,;|&/?@])[^@]*$`)
 
 // sentinelSetting matches the schemes and options with which other libraries select Sentinel.
 var sentinelSetting = regexp.MustCompile(
