@@ -235,3 +235,30 @@ func TestReplicasAndNodesAreReplaced(t *testing.T) {
 		})
 	}
 }
+
+func TestSuccessorRunsABurstFromBeforeItsStartOnSlowNodes(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		const jobs = 100
+		start := func(name string) *replica {
+			r := f.replica(name, 0)
+			for _, job := range names(jobs) {
+				r.job(job, everyMinute(), 0, WithGrace(10*second))
+			}
+			r.Start()
+			return r
+		}
+		old := start("old")
+		f.sleepUntil(59 * second)
+		old.stop()
+		for _, n := range f.nodes.Nodes() {
+			n.Delay(400 * time.Millisecond)
+		}
+		f.sleepUntil(61 * second)
+		successor := start("new")
+		f.sleepUntil(75 * second)
+		successor.stop()
+		if got := len(f.record.Runs("")); got != jobs {
+			f.Errorf("got %d runs, want %d", got, jobs)
+		}
+	})
+}

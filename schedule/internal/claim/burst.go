@@ -51,7 +51,7 @@ func (r result) feedback() window.Result {
 	switch {
 	case r.grant != nil, errors.Is(r.err, ErrTickTaken):
 		return window.Succeeded
-	case r.final, r.wait > 0:
+	case r.final, r.wait > 0, r.cutOff:
 		return window.Neutral
 	case errors.As(r.err, &round) && quorum.FailedBySilence(round.Errs, round.Nodes):
 		return window.TimedOut

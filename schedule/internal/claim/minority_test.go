@@ -87,6 +87,24 @@ func TestCommitThatANodeInterruptsDoesNotShrinkTheWindow(t *testing.T) {
 	})
 }
 
+// The next ticks would otherwise find a small window that grows only slowly.
+func TestClaimThatItsTickCutsOffDoesNotShrinkTheWindow(t *testing.T) {
+	withNetwork(t, func(n *network) {
+		const trip = 300 * ms
+		c := n.replica(trip, trip, trip)
+		c.mustWinNext(n.T)
+		time.Sleep(time.Second)
+		for i := range initialClaims {
+			if _, err := c.Window.Enter(n.Context(), window.Wait{Deadline: time.Now()}); err != nil {
+				n.Fatalf("got %d slots, want %d", i, initialClaims)
+			}
+			if i == 0 { // the slot in use keeps the window from starting over
+				c.mustLose(n.T, NewTick(time.Now(), time.Time{}, trip/2), undecided)
+			}
+		}
+	})
+}
+
 func TestStoppingReplicaFinishesACommitThatOnlyItCanFinish(t *testing.T) {
 	withNetwork(t, func(n *network) {
 		ctx, cancel := context.WithCancel(n.Context())
