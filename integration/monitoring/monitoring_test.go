@@ -73,8 +73,14 @@ func TestWithPrometheus(t *testing.T) {
 		p.await(t, `quorumlock_job_last_success_time_seconds{quorumlock_job_name="invoices"}`)
 		p.await(t, "absent("+firing("JobNeedsAHand", "shop", "invoices")+")")
 	})
+	t.Run("a node that is missing Redis replicas names its remedy", func(t *testing.T) {
+		// This is the record of a primary that has restarted without its two Redis replicas.
+		_, err := moved.nodes[2].Do(t.Context(), "HSET", "ql:node", "servers", "earlier 3")
+		must(t, err)
+		p.await(t, `count(quorumlock_node_replica_wait_seconds{quorumlock_remedy=~".*admit.*"}) == 2`)
+	})
 	t.Run("promtool accepts the metrics", func(t *testing.T) { lint(t, shop); lint(t, mail) })
-	t.Run("all names in the files exist", func(t *testing.T) { checkNames(t, shop) })
+	t.Run("all names in the files exist", func(t *testing.T) { checkNames(t, shop, moved) })
 	t.Run("every panel has data", func(t *testing.T) { checkPanels(t, p) })
 }
 
@@ -105,9 +111,13 @@ func lint(t *testing.T, s *service) {
 // ourName matches the names of our metrics and labels.
 var ourName = regexp.MustCompile(`\b(quorumlock|server|error)_\w+`)
 
-func checkNames(t *testing.T, s *service) {
+func checkNames(t *testing.T, services ...*service) {
+	var pages [][]byte
+	for _, s := range services {
+		pages = append(pages, scrape(t, s)...)
+	}
 	reported := map[string]bool{}
-	for _, name := range ourName.FindAll(bytes.Join(scrape(t, s), nil), -1) {
+	for _, name := range ourName.FindAll(bytes.Join(pages, nil), -1) {
 		reported[string(name)] = true
 	}
 	for _, file := range []string{rulesFile, dashboardFile, manualFile} {
