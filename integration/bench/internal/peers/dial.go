@@ -42,6 +42,12 @@ func DialAll(addrs []string, dial Dialer) []*redis.Client {
 
 // Connect fills each client's pool with perNode connections, as in a long-running service.
 func Connect(ctx context.Context, clients []*redis.Client, perNode int) error {
+	// A client's first connection changes its default options, which its Conns read without a lock.
+	for _, client := range clients {
+		if err := client.Ping(ctx).Err(); err != nil {
+			return err
+		}
+	}
 	errs := make([]error, len(clients)*perNode)
 	dials := make(chan struct{}, maxDials)
 	var wg sync.WaitGroup
