@@ -180,3 +180,13 @@ func (a *attempt) parse(text string) (script.Reply, script.ClaimInfo, error) {
 	reply, err := script.ParseAcquire(text)
 	return reply, script.ClaimInfo{}, err
 }
+
+// nodesThat returns the nodes whose vote is of this kind. a.hold.mu must be held.
+func (a *attempt) nodesThat(kind vote.VoteKind) (nodes vote.Set) {
+	for i, v := range a.votes {
+		if v.Kind == kind {
+			nodes |= 1 << i
+		}
+	}
+	return nodes
+}

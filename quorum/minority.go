@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"slices"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
@@ -13,6 +12,7 @@ import (
 // length.
 type minorityWait struct {
 	began     time.Time        // zero until then
+	took      time.Duration    // from the start of the attempt until then
 	pending   vote.Set         // the nodes that had not answered by then
 	awaited   vote.Set         // the nodes that are worth the wait, if others are pending too
 	cutoff    <-chan time.Time // fails the pending nodes, unless attempt.lacksOlderData
@@ -35,9 +35,9 @@ func (w *minorityWait) update(a *attempt) {
 
 // begin sets the cutoff for the pending nodes, now that a majority has voted.
 func (w *minorityWait) begin(a *attempt, pending vote.Set) {
-	w.began, w.pending = time.Now(), pending
 	e := a.engine()
 	took := e.settings.Clock.Now().Mono - a.started.Mono
+	w.began, w.took, w.pending = time.Now(), took, pending
 	wait, limited := e.limits.ForMinority(took)
 	// A node that is known to be too slow gets no wait. If it has recovered, its vote still counts.
 	awaited := pending &^ e.group.SlowerThan(wait, pending)
@@ -79,7 +79,7 @@ func (w *minorityWait) endsSplit(a *attempt) bool {
 	}
 	a.hold.mu.Lock()
 	defer a.hold.mu.Unlock()
-	return slices.ContainsFunc(a.votes, func(v vote.Vote) bool { return v.Kind == vote.Failed })
+	return a.nodesThat(vote.Failed) != 0
 }
 
 // pendingMinority returns the nodes that have yet to answer. ok is false until a majority has

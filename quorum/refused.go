@@ -21,15 +21,16 @@ func (a *attempt) repairIfRefused(node int, cast vote.Vote) {
 	}
 }
 
-// repairAfter repairs a node at doubling intervals, until it grants the lock or the lock is
-// released. It stops when a third of the TTL has passed, because renewals take over then.
+// repairAfter repairs a node at growing intervals, until it grants the lock or the lock is
+// released. Renewals take over after two thirds of the TTL. The first cannot: it repairs only when
+// a silent voter has timed out, which on a slow network is too late for the second.
 func (a *attempt) repairAfter(delay time.Duration, node int, ttl time.Duration) {
 	time.AfterFunc(delay, func() {
 		age := a.engine().settings.Clock.Now().Since(a.started)
-		if age >= ttl/3 || a.hold.freed.Load() || a.hold.Voters().Has(node) {
+		if age >= 2*ttl/3 || a.hold.freed.Load() || a.hold.Voters().Has(node) {
 			return
 		}
 		a.hold.Repair(1<<node, ttl-age, a.proposed) // the key expires with the others
-		a.repairAfter(2*delay, node, ttl)
+		a.repairAfter(min(2*delay, max(ttl/16, firstRepairDelay)), node, ttl)
 	})
 }

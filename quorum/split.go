@@ -65,13 +65,13 @@ func (s *splitVote) schedule(a *attempt, d time.Duration) {
 	s.due = s.timer.C
 }
 
-// askAgain resends the command to the nodes that have not granted the lock and have no request in
-// flight. A node's previous vote counts until its new answer arrives.
-func (a *attempt) askAgain() {
+// askAgain resends the command to those of the nodes that have not granted the lock and have no
+// request in flight. A node's previous vote counts until its new answer arrives.
+func (a *attempt) askAgain(among vote.Set) {
 	a.hold.mu.Lock()
 	var nodes []int
 	for i := range a.ballots {
-		if a.engine().Joining().Has(i) || a.votes[i].Kind == vote.Granted {
+		if !among.Has(i) || a.engine().Joining().Has(i) || a.votes[i].Kind == vote.Granted {
 			continue
 		}
 		if a.ballots[i].inFlight == nil && !a.hold.invalidKey.Has(i) {

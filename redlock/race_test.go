@@ -166,3 +166,79 @@ func TestRepairThatOverlapsARenewalCountsInTheNext(t *testing.T) {
 		f.wantHeld(l)
 	})
 }
+
+// The loser has yielded on a near node. On the far node, its release is still behind its request.
+func TestRaceHasAWinnerIfALateNodeStillHasTheKeyOfALoser(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		const near, far = 2 * time.Millisecond, 100 * time.Millisecond
+		u := f.userWithTrips(near, near, far)
+		f.nodes[1].Set("order", "loser", 2*near)
+		f.nodes[2].Set("order", "loser", 2*far)
+		began := time.Now()
+		f.mustLock(u, "order")
+		f.wantTook(began, far, far+3*near)
+	})
+}
+
+func TestLockThatIsHeldWithALateNodeGivesErrHeld(t *testing.T) {
+	t.Parallel()
+	const near, far = 2 * time.Millisecond, 100 * time.Millisecond
+	for name, tc := range map[string]struct {
+		meanwhile func(*fakenode.Node) // happens to the holder's near node
+		within    time.Duration
+	}{
+		"no fault": {func(*fakenode.Node) {}, far + near},
+		"handover": {func(n *fakenode.Node) { n.Set("order", "next", time.Minute) }, far + near},
+		"down":     {nodeFailures["down"], far + near},
+		"cut off":  {nodeFailures["cut off"], 2 * far},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 3, func(f *fixture) {
+				u := f.userWithTrips(near, near, far)
+				f.nodes[1].Set("order", "holder", time.Minute)
+				f.nodes[2].Set("order", "holder", time.Minute)
+				time.AfterFunc(far/2, func() { tc.meanwhile(f.nodes[1]) })
+				began := time.Now()
+				err := f.tryLock(u, "order")
+				f.wantErr(err, redlock.ErrHeld)
+				if got := f.roundError(err).Holder; got != "holder" {
+					f.Errorf("Holder = %q, want %q", got, "holder")
+				}
+				f.wantTook(began, far, tc.within)
+			})
+		})
+	}
+}
+
+func TestDeadlineJustAfterALateNodeHasNamedTheHolderGivesErrHeld(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		const near, far = 20 * time.Millisecond, 90 * time.Millisecond
+		u := f.userWithTrips(near, near, far)
+		f.nodes[1].Set("order", "holder", time.Minute)
+		f.nodes[2].Set("order", "holder", time.Minute)
+		_, err := u.TryLock(f.withTimeout(far+near/2), "order")
+		f.wantErr(err, redlock.ErrHeld)
+	})
+}
+
+// Two renewals wait for the silent voter. The first would repair the loser's node too late.
+func TestWinnerOfARaceSurvivesAFlappingVoterIfTheLoserYieldsLate(t *testing.T) {
+	t.Parallel()
+	const trip, ttl = 700 * time.Millisecond, redlock.DefaultTTL
+	for _, yields := range []time.Duration{ttl * 3 / 10, ttl / 3, ttl * 4 / 10} {
+		t.Run(yields.String(), func(t *testing.T) {
+			inBubble(t, 3, func(f *fixture) {
+				u := f.userWithTrips(0, trip, trip)
+				f.nodes[2].Set("order", "loser", trip+yields)
+				time.AfterFunc(ttl/4, func() { u.cut(0) })
+				time.AfterFunc(ttl/2, func() { u.heal(0) })
+				time.AfterFunc(ttl*6/10, func() { u.cut(0) })
+				l := f.mustLock(u, "order")
+				time.Sleep(2 * ttl)
+				f.wantHeld(l)
+			})
+		})
+	}
+}

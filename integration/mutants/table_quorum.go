@@ -224,4 +224,22 @@ var quorumMutants = []Mutant{
 		Package: "./quorum",
 		Run:     "^TestAReadOfManyJobsFollowsTheResultWritesOfEach$",
 	},
+	{
+		Name:    "stale refusals end a race",
+		Rule:    "a contender that has yielded does not count as the holder",
+		File:    "quorum/stale.go",
+		Old:     "a.askAgain(stale)",
+		New:     "",
+		Package: "./redlock",
+		Run:     "^TestRaceHasAWinnerIfALateNodeStillHasTheKeyOfALoser$",
+	},
+	{
+		Name:    "repairs after a race end at the first renewal",
+		Rule:    "a node that a loser releases late counts in the second renewal",
+		File:    "quorum/refused.go",
+		Old:     "age >= 2*ttl/3",
+		New:     "age >= ttl/3",
+		Package: "./redlock",
+		Run:     "^TestWinnerOfARaceSurvivesAFlappingVoterIfTheLoserYieldsLate$",
+	},
 }

@@ -22,6 +22,8 @@
 //	split vote     2 minority waits, if a node  the leading contender stops     ForSplit
 //	               has failed; the rest of the  asking
 //	               try otherwise, or if M = R
+//	stale refusal  as long as the late node     the refusal stands, and the     quorum.attempt.
+//	               was awaited                  lock counts as held             confirmHeld
 //	retry pause    4 rounds for each attempt    the next attempt starts         RetryPause
 //	               so far; often only M/4
 //	               beside a silent node
@@ -77,6 +79,9 @@
 // start another attempt. If the votes stay split for three attempts, the error is ErrNoQuorum and
 // not ErrHeld, because no holder is known to have a majority. A held lock gives the same result if
 // its holder needs the silent node for a majority. Each attempt that leads then takes about 2 M.
+//
+// If the node answers after all, and completes another client's majority, that client may already
+// have yielded. An attempt that has a node therefore asks the fast nodes once more.
 //
 // If too few nodes answer, there is no minority wait, and the requests time out. During the rest of
 // its try, TryLock asks again as soon as a majority of the breakers is closed. A TryLock that finds

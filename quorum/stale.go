@@ -1,0 +1,63 @@
+package quorum
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// A late answer can complete the majority of a contender that did not wait for that node, and has
+// yielded its fast nodes to this attempt. If this attempt gave up too, no contender would win.
+
+// confirmHeld ends an attempt whose verdict is Held. If its first refusals may be stale, it asks
+// those nodes once more, for at most as long as it has waited for the late node. Only a win
+// replaces the outcome: a failure or a new holder does not disprove the first answers.
+func (a *attempt) confirmHeld(ctx context.Context, minority *minorityWait) Outcome {
+	wait := min(minority.elapsed(), a.timeLeft()/2)
+	triesAgain := a.tick != nil || a.buf.Script == script.Await
+	if triesAgain || wait <= minority.took { // new answers would need about as long as the first
+		return a.giveUp(vote.Held, nil)
+	}
+	a.hold.mu.Lock()
+	held, stale := a.outcome(vote.Held, nil), a.staleRefusals(minority.pending)
+	a.hold.mu.Unlock()
+	if stale == 0 || a.engine().abandoned.has(held.Holder) { // see clearOwnKeys
+		return a.giveUp(vote.Held, nil)
+	}
+	a.askAgain(stale)
+	if a.awaitWin(ctx, stale, wait) {
+		return a.finish(ctx)
+	}
+	a.giveUp(vote.Held, nil)
+	return held
+}
+
+// staleRefusals returns the nodes that had refused before the late nodes completed another client's
+// majority. It returns none if the attempt has no node, because no contender yields to it then.
+// a.hold.mu must be held.
+func (a *attempt) staleRefusals(late vote.Set) vote.Set {
+	refused := a.nodesThat(vote.Refused)
+	if refused&late == 0 || a.nodesThat(vote.Granted) == 0 || vote.Decide(a.votes) != vote.Held {
+		return 0
+	}
+	return refused &^ late
+}
+
+// awaitWin reports whether the attempt wins by the time that the nodes have answered. It blocks for
+// at most wait, or until ctx ends.
+func (a *attempt) awaitWin(ctx context.Context, nodes vote.Set, wait time.Duration) bool {
+	cutoff := time.After(wait)
+	for {
+		a.hold.mu.Lock()
+		won, answered := vote.Decide(a.votes) == vote.Won, nodes&a.hold.inFlight == 0
+		a.hold.mu.Unlock()
+		if won || answered {
+			return won
+		}
+		if a.engine().await(ctx, a.wake, cutoff) != nil {
+			return false
+		}
+	}
+}
