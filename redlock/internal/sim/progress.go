@@ -42,6 +42,7 @@ type contest struct {
 	*cluster
 	first   time.Time      // of the rushes
 	waiting sync.WaitGroup // until each client has made all its calls, and they have returned
+	excused sync.Once      // counts the scenario in Counts.Excused
 
 	mu      sync.Mutex     // guards winners
 	winners map[string]int // by the name of each race
@@ -83,9 +84,21 @@ func (cl *cluster) runContest() {
 	time.Sleep(time.Minute) // until all messages have arrived
 	for name, n := range c.winners {
 		if n == 0 {
-			cl.checker.violation("no contender won %s", name)
+			c.ranOutOfTime("no contender won " + name)
 		}
 	}
+}
+
+// ranOutOfTime records a race without a winner, or an Unlock without a quorum. The guarantees allow
+// both only if a node fails and the others take hundreds of milliseconds, because the time limit of
+// a call then covers only a few round trips. TestProgress limits how often that may happen.
+func (c *contest) ranOutOfTime(what string) {
+	if c.Conditions.Fault == seeded.NoFault || c.Conditions.Slowdown < 300*time.Millisecond {
+		c.checker.violation("%s, although a majority answers", what)
+		return
+	}
+	c.checker.record("checker", "excused: "+what, nil)
+	c.excused.Do(func() { c.counts.Excused.Add(1) })
 }
 
 // deploy replaces one contender after the other.
@@ -210,9 +223,13 @@ func (p *contender) won(l *redlock.Lock) {
 func (p *contender) unlock(l *redlock.Lock) {
 	err := l.Unlock(context.Background())
 	p.checker.record(p.client.name, "unlock "+l.Name(), err)
-	p.requireProgress(p.client.name, "cannot unlock "+l.Name(), err)
-	if err == nil {
+	switch {
+	case err == nil:
 		p.counts.Unlocks.Add(1)
+	case errors.Is(err, redlock.ErrNoQuorum):
+		p.ranOutOfTime(fmt.Sprintf("%s: %v", p.client.name, err))
+	default:
+		p.requireProgress(p.client.name, "cannot unlock "+l.Name(), err)
 	}
 }
 

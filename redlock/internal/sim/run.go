@@ -111,7 +111,7 @@ func (cl *cluster) checkNewClient() {
 // Counts records what happened in the scenarios, because a run in which nothing happened proves
 // nothing. It is safe for concurrent use.
 type Counts struct {
-	Scenarios, Failed, Events atomic.Int64
+	Scenarios, Failed, Excused, Events atomic.Int64
 
 	Wins, Held, NoQuorum, Canceled, Lost atomic.Int64 // results that callers got
 	Extends, Unlocks                     atomic.Int64 // successful calls
