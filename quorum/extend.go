@@ -47,7 +47,9 @@ func (h *Hold) ExtendContext(ctx context.Context, ttl time.Duration, renewCounte
 	h.raiseTTL(ttl)
 	started, asked := e.settings.Clock.Now(), h.Voters()
 	r := &round{engine: e, kind: extendKind, caller: ctx}
+	h.extends.Add(1)
 	r.decided = func(r *round) {
+		h.extends.Add(-1)
 		extension := Extension{Started: started}
 		extension.Tally, extension.Errs = r.result()
 		extension.Verdict = vote.DecideHold(extension.Tally, e.Quorum())

@@ -242,3 +242,22 @@ func TestWinnerOfARaceSurvivesAFlappingVoterIfTheLoserYieldsLate(t *testing.T) {
 		})
 	}
 }
+
+// A repair with the rest of the first TTL would displace the one that Extend sends.
+func TestExtendGivesTheNodeOfALoserAFullTTL(t *testing.T) {
+	t.Parallel()
+	const far, ttl = 400 * time.Millisecond, redlock.DefaultTTL
+	for at := ttl * 4 / 10; at < ttl*2/3; at += far {
+		t.Run(at.String(), func(t *testing.T) {
+			inBubble(t, 3, func(f *fixture) {
+				u := f.userWithTrips(0, 0, far)
+				f.nodes[2].Set("order", "loser", at-far/2)
+				l := f.mustLock(u, "order", redlock.WithoutRenewal())
+				time.Sleep(at)
+				f.wantErr(l.Extend(f.Context()))
+				time.Sleep(ttl - far)
+				f.wantKeys("order", 3)
+			})
+		})
+	}
+}
