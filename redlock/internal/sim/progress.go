@@ -44,8 +44,9 @@ type contest struct {
 	waiting sync.WaitGroup // until each client has made all its calls, and they have returned
 	excused sync.Once      // counts the scenario in Counts.Excused
 
-	mu      sync.Mutex     // guards winners
-	winners map[string]int // by the name of each race
+	mu        sync.Mutex      // guards the fields below
+	winners   map[string]int  // by the name of each race
+	undecided map[string]bool // the races in which a contender got ErrNoQuorum
 }
 
 // A contender is a client in a contest.
@@ -59,7 +60,8 @@ type contender struct {
 
 // runContest runs a scenario with Conditions.
 func (cl *cluster) runContest() {
-	c := &contest{cluster: cl, first: time.Now().Add(time.Second), winners: make(map[string]int)}
+	c := &contest{cluster: cl, first: time.Now().Add(time.Second), winners: make(map[string]int),
+		undecided: make(map[string]bool)}
 	second := c.first.Add(rushInterval)
 	var contenders []*contender
 	for i := range cl.clients {
@@ -83,8 +85,12 @@ func (cl *cluster) runContest() {
 	faults.Wait()
 	time.Sleep(time.Minute) // until all messages have arrived
 	for name, n := range c.winners {
-		if n == 0 {
+		switch {
+		case n > 0:
+		case c.undecided[name]:
 			c.ranOutOfTime("no contender won " + name)
+		default:
+			cl.checker.violation("no contender won %s, and all got ErrHeld", name)
 		}
 	}
 }
@@ -176,6 +182,7 @@ func (p *contender) race(name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.winners[name] += wins
+	p.undecided[name] = p.undecided[name] || errors.Is(err, redlock.ErrNoQuorum)
 }
 
 func (p *contender) awaitLock(name string) {
