@@ -47,15 +47,15 @@ func (h *Hold) ExtendContext(ctx context.Context, ttl time.Duration, renewCounte
 	h.raiseTTL(ttl)
 	started, asked := e.settings.Clock.Now(), h.Voters()
 	r := &round{engine: e, kind: extendKind, caller: ctx}
-	h.extends.Add(1)
+	h.extendsTo.Store(int64(e.group.Timestamp(time.Now()) + ttl))
 	r.decided = func(r *round) {
-		h.extends.Add(-1)
 		extension := Extension{Started: started}
 		extension.Tally, extension.Errs = r.result()
 		extension.Verdict = vote.DecideHold(extension.Tally, e.Quorum())
 		if extension.Verdict != vote.HoldKept {
 			extension.Holder, extension.Remaining = r.otherHolder()
 		}
+		h.extendsTo.Store(0)
 		decided(extension)
 	}
 	r.complete = func(r *round) {
@@ -75,6 +75,11 @@ func (h *Hold) ExtendContext(ctx context.Context, ttl time.Duration, renewCounte
 		timeout = min(timeout, max(time.Until(deadline), e.limits.MinorityWait))
 	}
 	r.send(e.commands.Extend(h.name, h.token, ttl, renewCounter), asked, h.Touched(), timeout)
+}
+
+// pendingExtension returns what is left of the TTL that an undecided extend asks for, or 0.
+func (h *Hold) pendingExtension() time.Duration {
+	return max(time.Duration(h.extendsTo.Load())-h.engine.group.Timestamp(time.Now()), 0)
 }
 
 // Repair sets the key on nodes that lack it. It does not block, and does nothing after Release. A

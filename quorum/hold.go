@@ -13,13 +13,14 @@ import (
 // until the release. It is the only place that stores this. The caller tracks how long the lock is
 // valid. A Hold is safe for concurrent use.
 type Hold struct {
-	engine  *Engine
-	name    string
-	token   string
-	ttl     atomic.Int64    // the longest that was ever requested
-	freed   atomic.Bool     // a release has been sent that deletes all keys
-	extends atomic.Int32    // how many are undecided
-	caller  context.Context // of Acquire, for its values only; nil after Swap
+	engine *Engine
+	name   string
+	token  string
+	ttl    atomic.Int64    // the longest that was ever requested
+	freed  atomic.Bool     // a release has been sent that deletes all keys
+	caller context.Context // of Acquire, for its values only; nil after Swap
+
+	extendsTo atomic.Int64 // the expiry that an undecided extend asks for, as a timestamp, or 0
 
 	sending  sync.Mutex // held while repairs are queued, so that none is queued after the release
 	released bool       // also set by HandOver; guarded by sending

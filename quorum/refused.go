@@ -22,16 +22,17 @@ func (a *attempt) repairIfRefused(node int, cast vote.Vote) {
 }
 
 // repairAfter repairs a node at growing intervals, until it grants the lock or the lock is
-// released. Renewals take over after a third of the TTL, unless the first is still undecided. It
-// repairs only when a silent voter has timed out, which on a slow network is too late.
+// released. Renewals take over after a third of the TTL, unless the first is still undecided. That
+// renewal repairs only after a silent voter has timed out, which on a slow network is too late.
 func (a *attempt) repairAfter(delay time.Duration, node int, ttl time.Duration) {
 	time.AfterFunc(delay, func() {
 		age := a.engine().settings.Clock.Now().Since(a.started)
-		needed := age < ttl/3 || age < 2*ttl/3 && a.hold.extends.Load() > 0
+		extension := a.hold.pendingExtension()
+		needed := age < ttl/3 || age < 2*ttl/3 && extension > 0
 		if !needed || a.hold.freed.Load() || a.hold.Voters().Has(node) {
 			return
 		}
-		a.hold.Repair(1<<node, ttl-age, a.proposed) // the key does not outlast the others
+		a.hold.Repair(1<<node, max(ttl-age, extension), a.proposed) // outlasts no other key
 		a.repairAfter(min(2*delay, max(ttl/16, firstRepairDelay)), node, ttl)
 	})
 }

@@ -246,16 +246,17 @@ func TestWinnerOfARaceSurvivesAFlappingVoterIfTheLoserYieldsLate(t *testing.T) {
 // A repair with the rest of the first TTL would displace the one that Extend sends.
 func TestExtendGivesTheNodeOfALoserAFullTTL(t *testing.T) {
 	t.Parallel()
-	const far, ttl = 400 * time.Millisecond, redlock.DefaultTTL
-	for at := ttl * 4 / 10; at < ttl*2/3; at += far {
+	const trip, ttl = 200 * time.Millisecond, redlock.DefaultTTL
+	for at := ttl/3 + trip; at < ttl/2; at += trip / 4 {
 		t.Run(at.String(), func(t *testing.T) {
 			inBubble(t, 3, func(f *fixture) {
-				u := f.userWithTrips(0, 0, far)
-				f.nodes[2].Set("order", "loser", at-far/2)
+				u := f.userWithTrips(trip, trip, trip)
+				began := time.Now()
+				f.nodes[2].Set("order", "loser", at)
 				l := f.mustLock(u, "order", redlock.WithoutRenewal())
-				time.Sleep(at)
+				time.Sleep(at - time.Since(began))
 				f.wantErr(l.Extend(f.Context()))
-				time.Sleep(ttl - far)
+				time.Sleep(ttl * 8 / 10)
 				f.wantKeys("order", 3)
 			})
 		})

@@ -81,7 +81,8 @@
 // its holder needs the silent node for a majority. Each attempt that leads then takes about 2 M.
 //
 // If the node answers after all, and completes another client's majority, that client may already
-// have yielded. An attempt that has a node therefore asks the fast nodes once more.
+// have yielded. An attempt that has a node therefore asks the fast nodes once more, if their
+// answers are by then older than their round trip.
 //
 // If too few nodes answer, there is no minority wait, and the requests time out. During the rest of
 // its try, TryLock asks again as soon as a majority of the breakers is closed. A TryLock that finds
