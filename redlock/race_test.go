@@ -246,7 +246,7 @@ func TestWinnerOfARaceSurvivesAFlappingVoterIfTheLoserYieldsLate(t *testing.T) {
 // A repair with the rest of the first TTL would displace the one that Extend sends.
 func TestExtendGivesTheNodeOfALoserAFullTTL(t *testing.T) {
 	t.Parallel()
-	const trip, ttl = 200 * time.Millisecond, redlock.DefaultTTL
+	const trip, ttl = 100 * time.Millisecond, redlock.DefaultTTL
 	for at := ttl/3 + trip; at < ttl/2; at += trip / 4 {
 		t.Run(at.String(), func(t *testing.T) {
 			inBubble(t, 3, func(f *fixture) {
