@@ -12,12 +12,15 @@ import (
 // yielded its fast nodes to this attempt. If this attempt gave up too, no contender would win.
 
 // confirmHeld ends an attempt whose verdict is Held. If its first refusals may be stale, it asks
-// those nodes once more, for at most as long as it has waited for the late node. Only a win
-// replaces the outcome: a failure or a new holder does not disprove the first answers.
+// those nodes once more. They get a whole minority wait, because their grants can make this attempt
+// look like the holder. Only a win replaces the outcome: a failure or a new holder does not
+// disprove the first answers.
 func (a *attempt) confirmHeld(ctx context.Context, minority *minorityWait) Outcome {
-	wait := min(minority.elapsed(), a.timeLeft()/2)
+	wait, _ := a.engine().limits.ForMinority(minority.took)
+	wait = min(wait, a.timeLeft()/2)
 	triesAgain := a.tick != nil || a.buf.Script == script.Await
-	if triesAgain || wait <= minority.took { // new answers would need about as long as the first
+	fresh := minority.elapsed() <= minority.took
+	if triesAgain || fresh || wait <= minority.took { // new answers need as long as the first
 		return a.giveUp(vote.Held, nil)
 	}
 	a.hold.mu.Lock()

@@ -181,6 +181,19 @@ func TestRaceHasAWinnerIfALateNodeStillHasTheKeyOfALoser(t *testing.T) {
 	})
 }
 
+// The second request takes the loser's node. Other contenders then see this one as the holder.
+func TestRaceHasAWinnerIfTheSecondAnswerOfANearNodeIsSlower(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		const near, far = 2 * time.Millisecond, 5 * time.Millisecond
+		u := f.userWithTrips(near, near, far)
+		f.nodes[1].Set("order", "loser", 2*near)
+		f.nodes[2].Set("order", "loser", 2*far)
+		time.AfterFunc(2*near, func() { u.links[1].Faults().DelayReplies(fakenode.Fixed(4 * far)) })
+		f.mustLock(u, "order")
+	})
+}
+
 func TestLockThatIsHeldWithALateNodeGivesErrHeld(t *testing.T) {
 	t.Parallel()
 	const near, far = 2 * time.Millisecond, 100 * time.Millisecond
@@ -191,7 +204,7 @@ func TestLockThatIsHeldWithALateNodeGivesErrHeld(t *testing.T) {
 		"no fault": {func(*fakenode.Node) {}, far + near},
 		"handover": {func(n *fakenode.Node) { n.Set("order", "next", time.Minute) }, far + near},
 		"down":     {nodeFailures["down"], far + near},
-		"cut off":  {nodeFailures["cut off"], 2 * far},
+		"cut off":  {nodeFailures["cut off"], far + redlock.DefaultNodeTimeout},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, 3, func(f *fixture) {

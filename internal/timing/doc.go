@@ -22,8 +22,8 @@
 //	split vote     2 minority waits, if a node  the leading contender stops     ForSplit
 //	               has failed; the rest of the  asking
 //	               try otherwise, or if M = R
-//	stale refusal  as long as the late node     the refusal stands, and the     quorum.attempt.
-//	               was awaited                  lock counts as held             confirmHeld
+//	stale refusal  one more minority wait       the refusal stands, and the     quorum.attempt.
+//	                                            lock counts as held             confirmHeld
 //	retry pause    4 rounds for each attempt    the next attempt starts         RetryPause
 //	               so far; often only M/4
 //	               beside a silent node
