@@ -31,10 +31,10 @@ func (e *Engine) Jobs() *JobStore { return e.jobs }
 // ctx ends.
 func (e *Engine) CommitResult(ctx context.Context, w JobResult) (confirmed bool, err error) {
 	write := e.commands.Result(w.Job, w.Schedule, w.Tick, w.Result)
-	r := &round{engine: e, kind: commitKind}
+	r := &round{engine: e, kind: resultKind}
 	if err := r.run(ctx, write, 1<<len(e.nodes)-1, 0, e.limits.RequestTimeout); err != nil {
 		return false, err
 	}
 	tally, _ := r.result()
-	return tally.Ours+r.conflicts() >= e.Quorum(), nil
+	return tally.Ours >= e.Quorum(), nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -123,6 +124,28 @@ func TestConfirmedResultIsReadWithANodeDown(t *testing.T) {
 			t.Error("confirmed by one of three nodes")
 		}
 	})
+}
+
+// An unconfirmed result is sent again. The failed node would get it at last, and show it in place
+// of the later attempt.
+func TestLaterAttemptConfirmsAResultWithANodeDown(t *testing.T) {
+	t.Parallel()
+	for name, later := range map[string][]int{"on one node": {1}, "on both nodes": {1, 2}} {
+		t.Run(name, func(t *testing.T) {
+			withEngine(t, 3, func(f *fixture) {
+				write := resultOf("job")
+				write.Tick, write.Result.Fencing = 1, 8
+				for _, i := range later {
+					f.nodes[i].SetHash("ql:h:ql:job:job", map[string]string{"e1": "9 2 ok 1 1 x\n"}, time.Hour)
+				}
+				f.nodes[0].Faults().Down(true)
+				f.nodes[2].Faults().DelayRequests(fakenode.Fixed(timeout / 2))
+				if ok, err := f.CommitResult(f.t.Context(), write); !ok {
+					t.Errorf("not confirmed, error: %v", err)
+				}
+			})
+		})
+	}
 }
 
 // listJobs adds jobs to the list of node i, all with the same score.

@@ -23,7 +23,17 @@ var (
 	writableKind = &roundKind{script.ParseRelease, never}
 	commitKind   = &roundKind{script.ParseCommit, majorityDecided}
 	confirmKind  = &roundKind{script.ParseConfirm, majorityDecided}
+	resultKind   = &roundKind{parseResult, majorityDecided}
 )
+
+// parseResult parses the reply to a run's result. A later attempt in its place counts as success.
+func parseResult(text string) (script.Reply, error) {
+	reply, err := script.ParseCommit(text)
+	if reply.Letter == script.Conflict {
+		reply.Letter = script.Done
+	}
+	return reply, err
+}
 
 // never is for rounds that are not decided early, and wait for all nodes.
 func never(vote.Tally, int) bool { return false }

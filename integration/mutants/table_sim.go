@@ -89,6 +89,15 @@ var simMutants = []Mutant{
 		Run:     "^TestStatusFromBeforeAPrunedRerunIsNotShown$",
 	},
 	{
+		Name:    "a replaced result is sent again, found by simulation",
+		Rule:    "a later attempt on a node confirms the result of an earlier one",
+		File:    "quorum/jobs.go",
+		Old:     "kind: resultKind",
+		New:     "kind: commitKind",
+		Package: "./quorum",
+		Run:     "^TestLaterAttemptConfirmsAResultWithANodeDown$",
+	},
+	{
 		Name:    "no read before the claim, simulated table",
 		Rule:    "no tick runs at a time that its row has lost",
 		File:    "schedule/claim.go",
