@@ -16,11 +16,13 @@ import (
 // look like the holder. Only a win replaces the outcome: a failure or a new holder does not
 // disprove the first answers.
 func (a *attempt) confirmHeld(ctx context.Context, minority *minorityWait) Outcome {
+	if a.tick != nil || a.buf.Script == script.Await { // these callers try again anyway
+		return a.giveUp(vote.Held, nil)
+	}
 	wait, _ := a.engine().limits.ForMinority(minority.took)
 	wait = min(wait, a.timeLeft()/2)
-	triesAgain := a.tick != nil || a.buf.Script == script.Await
 	fresh := minority.elapsed() <= minority.took
-	if triesAgain || fresh || wait <= minority.took { // new answers need as long as the first
+	if fresh || wait <= minority.took { // new answers need as long as the first
 		return a.giveUp(vote.Held, nil)
 	}
 	a.hold.mu.Lock()
