@@ -135,10 +135,10 @@ func TestAWinnerLeavesTheQueuesOfAllNodes(t *testing.T) {
 		holder.links[2].Faults().DelayRequests(fakenode.Fixed(10 * time.Millisecond))
 		go second.Do(f.Context(), "k", workFor(20*time.Millisecond))
 		time.Sleep(20 * time.Millisecond)
-		go third.Lock(f.Context(), "k")
-		time.Sleep(20 * time.Millisecond)
-		f.wantErr(l.Unlock(f.Context()))
-		time.Sleep(100 * time.Millisecond)
+		time.AfterFunc(20*time.Millisecond, func() { f.wantErr(l.Unlock(f.Context())) })
+		_, err := third.Lock(f.Context(), "k")
+		f.wantErr(err)
+		time.Sleep(2 * time.Millisecond) // too soon for a repair
 		f.wantKeys("k", 3)
 	})
 }

@@ -23,9 +23,9 @@ var nodeMutants = []Mutant{
 	{
 		Name:    "password shown",
 		Rule:    "no text shows a password",
-		File:    "internal/redisnode/addr.go",
-		Old:     "p.userinfo, p.rest = p.rest[:at], p.rest[at+1:]",
-		New:     "p.userinfo = p.rest[:at]",
+		File:    "internal/redisnode/addrname.go",
+		Old:     "u.User = nil",
+		New:     "",
 		Package: "./internal/redisnode",
 		Run:     "^TestAddrNames$",
 	},
