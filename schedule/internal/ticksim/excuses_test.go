@@ -70,6 +70,8 @@ var (
 	rowLostTime = newExcuse("unreported: its row lost the time before a report was due", bestEffort)
 	rowUnknown  = newExcuse(
 		"unreported: no replica knew the row in time, and Since does not cover it", bestEffort)
+	spreadCameBack = newExcuse(
+		"unreported: its row lost its spread before the tick, and got it back afterwards", bestEffort)
 	allDataGone  = newExcuse("unreported: all nodes lost their data before the report", bestEffort)
 	reporterGone = newExcuse("unreported: the replica that committed the report was gone",
 		bestEffort)

@@ -130,11 +130,18 @@ func (c tickCheck) rowExcuse(first *row, period time.Time) *excuse {
 			return allDataGone
 		case !c.canKnow(t, period):
 			why = rowUnknown
+		case first.offset == t.row.offset && fallsBetween(period.Add(first.offset), first, t.row):
+			why = spreadCameBack
 		default:
 			return nil
 		}
 	}
 	return why
+}
+
+// fallsBetween reports whether a time is after the end of one version, and before a later version.
+func fallsBetween(at time.Time, first, later *row) bool {
+	return later != first && first.to.Before(at) && later.from.After(at)
 }
 
 // canKnow reports whether a process can know that a period was due: from Since, from its own
