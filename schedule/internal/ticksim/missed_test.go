@@ -1,6 +1,7 @@
 package ticksim
 
 import (
+	"math/bits"
 	"time"
 
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -32,13 +33,13 @@ const grace = 30 * time.Second
 func (c *checker) explainMissed(id tickID) (why *excuse, violation string) {
 	h := c.logOf(id)
 	at := time.UnixMilli(id.at)
+	if c.waiting && c.mayHaveBeenSkipped(at, h) { // see checkWaiting and checkUnresolved
+		return replacedWhileWaiting, ""
+	}
 	partial := false
 	for m := range h.commits {
 		if m.state != "skip" || !h.onMajority(m, len(c.nodes)) {
 			continue
-		}
-		if c.waiting { // see checkWaiting
-			return replacedWhileWaiting, ""
 		}
 		if c.faultOfEarlierWinner(h, m.owner) != "" {
 			return winnerFailed, ""
@@ -76,6 +77,18 @@ func (c *checker) explainMissed(id tickID) (why *excuse, violation string) {
 		return partialCommit, ""
 	}
 	return nil, "unknown cause"
+}
+
+// mayHaveBeenSkipped reports whether other replicas must assume that a majority has stored the tick
+// as skipped. To them, a node that has restarted since the tick was due may have any record.
+func (c *checker) mayHaveBeenSkipped(at time.Time, h *tickLog) bool {
+	for m, nodes := range h.commits {
+		possible := nodes | c.restarted(at, h.commitTimes[m])
+		if m.state == "skip" && bits.OnesCount64(possible) >= c.majority() {
+			return true
+		}
+	}
+	return false
 }
 
 // hasPartialCommitAmongFailingNodes reports whether a commit reached only a minority, and nodes
