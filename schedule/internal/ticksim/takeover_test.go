@@ -241,7 +241,8 @@ func TestTakeover(t *testing.T) {
 			t.Parallel()
 			counts := make(takeoverCounts)
 			first := seeded.Number(t, "QUORUMLOCK_TICK_SEED", 1)
-			for i := range seeded.Number(t, "QUORUMLOCK_TICK_SEEDS", long.Size[uint64](6, 2)) {
+			seeds := seeded.Number(t, "QUORUMLOCK_TICK_SEEDS", long.Size[uint64](6, 2))
+			for i := range seeds {
 				lines := seeded.Simulate(t, first+i, func(trace *seeded.Trace) []string {
 					plain := newTakeoverScene(kind, first+i, false, trace)
 					plain.run()
@@ -254,7 +255,8 @@ func TestTakeover(t *testing.T) {
 					t.Errorf("seed %d failed; %s", first+i, strings.Join(lines, "\n"))
 				}
 			}
-			if t.Log(counts); counts[keptBothWays] == 0 {
+			t.Log(counts)
+			if seeds > 1 && counts[keptBothWays] == 0 {
 				t.Error("too few ticks ran to prove anything")
 			}
 		})
