@@ -110,7 +110,7 @@ func (j *Job) confirmed() bool {
 //   - All replicas stopped before they had stored the row's schedule, or that it was changed and
 //     changed back.
 //   - A smaller spread moved the tick into the past, no replica could start or report it, and the
-//     former spread came back after the tick's time. No schedule was then in force at its own time.
+//     former spread came back after the tick's time.
 //   - All nodes lost their data, and no replica is left that saw the row appear. Any other replica
 //     would report every finished reminder, so it only logs a warning.
 func (j *Job) rowStart(history func() ledger.JobHistory, known time.Time) time.Time {

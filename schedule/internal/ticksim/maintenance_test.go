@@ -182,9 +182,7 @@ func (db *database) periodViolations() []string {
 		return period{db.start, spec.GridFloor(db.end().Add(-1), every)}
 	}
 	edited := whole(db.every)
-	// A backfill lowers Since again, but a replica may still act on the row that it has just read.
-	latestSince := latest(append(slices.Collect(maps.Values(db.replaced)), db.enabled)...)
-	if latestSince.After(edited.through) {
+	if db.since.After(edited.through) {
 		edited.through = db.start // no later period ends the last gap
 	}
 	var renamed []schedule.Tick

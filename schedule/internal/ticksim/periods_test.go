@@ -67,7 +67,20 @@ func (c *periodChecker) violations(job string, ticks []schedule.Tick, whole peri
 		all = append(all, c.checkGap(job, period{end, tick.Previous})...)
 		end = tick.At
 	}
-	return append(all, c.checkGap(job, period{end, whole.through})...)
+	return append(all, c.checkLastGap(job, period{end, whole.through})...)
+}
+
+// checkLastGap is checkGap for a gap that can continue beyond the job's last tick.
+func (c *periodChecker) checkLastGap(job string, gap period) []string {
+	c.mu.Lock()
+	logged := slices.Clone(c.logged[job])
+	c.mu.Unlock()
+	for _, p := range logged {
+		if p.through.After(gap.through) && c.checkGap(job, period{gap.from, p.through}) == nil {
+			return nil
+		}
+	}
+	return c.checkGap(job, gap)
 }
 
 func (c *periodChecker) checkGap(job string, gap period) []string {

@@ -130,7 +130,7 @@ func (c tickCheck) rowExcuse(first *row, period time.Time) *excuse {
 			return allDataGone
 		case !c.canKnow(t, period):
 			why = rowUnknown
-		case first.offset == t.row.offset && fallsBetween(period.Add(first.offset), first, t.row):
+		case first.offset == t.row.offset && lostOffsetUntil(t.row, keepers, period):
 			why = spreadCameBack
 		default:
 			return nil
@@ -139,9 +139,13 @@ func (c tickCheck) rowExcuse(first *row, period time.Time) *excuse {
 	return why
 }
 
-// fallsBetween reports whether a time is after the end of one version, and before a later version.
-func fallsBetween(at time.Time, first, later *row) bool {
-	return later != first && first.to.Before(at) && later.from.After(at)
+// lostOffsetUntil reports whether an earlier version with a smaller offset was current at the time
+// that r has for a period.
+func lostOffsetUntil(r *row, versions []*row, period time.Time) bool {
+	at := period.Add(r.offset)
+	return r.from.After(at) && slices.ContainsFunc(versions, func(old *row) bool {
+		return old.offset < r.offset && old.from.Before(at) && old.to.After(at)
+	})
 }
 
 // canKnow reports whether a process can know that a period was due: from Since, from its own
