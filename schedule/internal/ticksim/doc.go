@@ -73,7 +73,7 @@
 // fails if a share doubles. QUORUMLOCK_TICK_RECORD=1 stores the shares of a run instead.
 //
 // By default these tests simulate 90 minutes around the clock change, with 10 seeds, or with 2 in
-// TestOperator and TestTable. "make soak SUITE=simulation" uses 200 seeds, with whole days in
+// TestOperator and TestTable. "make soak SUITE=simulation" uses 50 seeds, with whole days in
 // TestTicks, twice three hours in TestOperator, and otherwise six hours. The comment on TestTicks
 // explains how to run other seeds.
 //
