@@ -93,6 +93,7 @@ func TestSurfaceOfTheCommand(t *testing.T) {
 	all.run("admit, one node down", "admit")
 	shell{t, addrs[:3]}.run("admit", "admit", "-max-ttl", "10m")
 	all.run("jobs, none known", "jobs")
+	all.observeElection(client)
 
 	_, err = client.Lock(t.Context(), "held")
 	must(t, err)
@@ -139,6 +140,16 @@ func TestSurfaceOfTheCommand(t *testing.T) {
 	must(t, node.ConfigSet(t.Context(), "maxmemory", "1gb").Err())
 	must(t, node.ConfigSet(t.Context(), "maxmemory-policy", "allkeys-lru").Err())
 	all.run("nodes", "nodes")
+}
+
+// observeElection shows an election whose leader has started a tick, on nodes without a job.
+func (s shell) observeElection(client *redlock.Client) {
+	elector, err := schedule.NewElector(client, "leader", schedule.WithLeaseTTL(10*time.Minute))
+	must(s.T, err)
+	defer elector.Close()
+	must(s.T, lead(s.Context(), elector))
+	s.run("jobs, only an election", "jobs")
+	s.run("inspect, an election", "inspect", "leader")
 }
 
 // observeActions acts on a job whose tick has failed, and whose next run lasts until it is canceled.
