@@ -17,17 +17,20 @@ func recountRows() []Row {
 	three := node(3, replicas.MovesUnevenly, onePromotion)
 	four := node(4, replicas.MovesPromptly, onePromotion)
 	rollback := withMistakes(node(2, replicas.MovesPromptly, onePromotion), replicas.RollsBack)
+	restart := faults{Promotions: 1, Restarts: 1}
+	rebooted := node(2, replicas.MovesUnevenly, restart)
+	anySnapshot := func(r *replicas.Rules) { r.PromotedHasReplicated = false }
 	silent := node(2, replicas.LeadsToAll, onePromotion)
 	silent.Silent = true
 	silent4 := silent
 	silent4.Servers = 4
 	return []Row{
-		replicasRow("recount, min-replicas-to-write", refusing, holds(8_175)),
+		replicasRow("recount, min-replicas-to-write", refusing, holds(8_502)),
 		// docs/guarantees.md states this limit: an empty primary doubts no ticks.
 		replicasRow("recount, min-replicas-to-write, tick on an empty primary", withTick(refusing),
 			breaks("two runs", 18_456)),
-		replicasRow("recount, stopped first", stopped, holds(1_266)),
-		replicasRow("recount, stopped first, tick", withTick(stopped), holds(3_513)),
+		replicasRow("recount, stopped first", stopped, holds(1_502)),
+		replicasRow("recount, stopped first, tick", withTick(stopped), holds(5_349)),
 		replicasRow("recount, 3 servers, stopped first",
 			node(3, replicas.MovesAfterStop, onePromotion), holds(102)),
 		replicasRow("recount, pair", pair, holds(247)),
@@ -35,6 +38,18 @@ func recountRows() []Row {
 			func(r *replicas.Rules) { r.NewConnection = false }),
 		replicasRow("recount, pair/no wait", pair, breaks(twice, 305),
 			func(r *replicas.Rules) { r.WaitForAddress = false }),
+		replicasRow("recount, reboot", rebooted, holds(1_971)),
+		replicasRow("recount, reboot/a snapshot passes for a promotion", rebooted,
+			breaks(twice, 1_652), anySnapshot),
+		replicasRow("recount, reboot, tick", withTick(rebooted), holds(6_735)),
+		replicasRow("recount, reboot, tick/a snapshot passes for a promotion", withTick(rebooted),
+			breaks("two runs", 4_887), anySnapshot),
+		replicasRow("recount, reboot, two failovers",
+			node(2, replicas.MovesUnevenly, faults{Promotions: 2, Restarts: 2}), holds(20_430)),
+		replicasRow("recount, reboot, 3 servers",
+			node(3, replicas.MovesUnevenly, restart), holds(6_248)),
+		replicasRow("recount, reboot, 4 servers",
+			node(4, replicas.MovesPromptly, restart), holds(10_938)),
 		replicasRow("recount, 3 servers", three, holds(785)),
 		replicasRow("recount, 3 servers/a promoted minority waits too", three,
 			breaks(twice, 1_934), func(r *replicas.Rules) { r.PromotedNeedsHalf = false }),

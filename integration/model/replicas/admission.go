@@ -33,10 +33,19 @@ func (m *model) admit(s *State, p int) {
 
 // admittedSize returns the number of servers by which an admission judges primary v.
 func (m *model) admittedSize(v *server) uint8 {
-	if v.countedFor == predecessor && (v.size == 2 || !m.Rules.OnlyPairs) {
+	dropsOldPrimary := v.size == 2 || !m.Rules.OnlyPairs
+	if m.seemsPromoted(v) && dropsOldPrimary {
 		return v.size - 1
 	}
 	return v.size
+}
+
+// seemsPromoted reports whether admit.lua takes primary v for a server that was just promoted.
+func (m *model) seemsPromoted(v *server) bool {
+	if v.countedFor == loaded {
+		return !m.Rules.PromotedHasReplicated
+	}
+	return v.countedFor == predecessor
 }
 
 // needMet reports whether enough servers are connected to primary p at this moment.

@@ -89,7 +89,7 @@ func (m *model) lower(s State, p int, steps *search.Steps[State]) {
 	switch {
 	case !s.missesServer(p) || !m.acceptsWrites(s.connected(p)):
 	case m.Rules.AllListedConnected && s.has(isMissing):
-	case m.Rules.NotAfterPromotion && v.countedFor == predecessor:
+	case m.Rules.NotAfterPromotion && m.seemsPromoted(v):
 	case m.Rules.NoSlotlessPrimary && !v.isAdmitted() && s.has(isSlotless):
 	default:
 		v.size = s.connected(p)

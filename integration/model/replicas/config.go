@@ -31,6 +31,9 @@ type Rules struct {
 	// OnlyPairs: a promoted replica suffices on its own only if the node had two servers. Without
 	// this rule, every promoted replica assumes that the old primary is gone.
 	OnlyPairs bool
+	// PromotedHasReplicated: a server counts as promoted only if its process has replicated
+	// something. Without this rule, so does a primary that has loaded a snapshot.
+	PromotedHasReplicated bool
 	// NeverFewer: the stored number of servers falls only by the rules below. Otherwise it
 	// drops by one when a server is missing and more than half are connected.
 	NeverFewer bool
@@ -94,8 +97,8 @@ const (
 // Sound returns the protocol with all rules enabled.
 func Sound() Rules {
 	return Rules{ExtendChecksNeed: true, AdmitChecksNeed: true, WaitForLag: true,
-		ExtendChecksQuarantine: true, OnlyPairs: true, NeverFewer: true,
-		StampsAdmissions: true, DoubtsTheOverlap: true,
+		ExtendChecksQuarantine: true, OnlyPairs: true, PromotedHasReplicated: true,
+		NeverFewer: true, StampsAdmissions: true, DoubtsTheOverlap: true,
 		AllListedConnected: true, NotAfterPromotion: true, NoSlotlessPrimary: true,
 		NewConnection: true, NoSilentReplica: true, NoGap: true, PromotedNeedsHalf: true,
 		WaitForAddress: true, QuarantineBeforeRecount: true, GapRestartsQuarantine: true,
@@ -163,7 +166,7 @@ type Faults struct {
 	Promotions uint8
 	Absences   uint8 // a replica loses its link; it may return, or be promoted
 	Removals   uint8 // a replica stops for good
-	Restarts   uint8 // of a primary, with all its data
+	Restarts   uint8 // with all data: of a primary, or of a replica just before its promotion
 	Losses     uint8 // a server restarts empty, or from a snapshot
 }
 

@@ -2,8 +2,9 @@
 // promoted while the old primary keeps running and has clients. The node's vote must never count
 // for two holders at once (G3 in package guard), or for two runs of a tick.
 //
-// Servers join, leave, form chains, and restart with their data, empty or from a snapshot. A
-// promoted or restarted server has a new dataset identity that no client has admitted yet.
+// Servers join, leave, form chains, and restart: from an append-only file, from a current or an
+// older snapshot, or empty. A promoted or restarted server has a new dataset identity that no client
+// has admitted yet.
 //
 // The node's number of servers can fall in two ways. In a Redis Cluster, the primary lowers it by
 // what its CLUSTER NODES lists. Behind a plain address, it falls once the majority has been gone
@@ -23,7 +24,7 @@
 // # What the model leaves out
 //
 //   - More than five servers, and more faults than a row allows.
-//   - A stopped primary that starts again.
+//   - Downtime. A restart is immediate, and a primary that has stopped never starts again.
 //   - Single clients and their messages. A vote and an admission are atomic. The two steps of
 //     admit.lua are assumed to work; see [Rules.StampsAdmissions].
 //   - A health check that is late, as in a paused process, or whose new connection fails.

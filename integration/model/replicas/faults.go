@@ -30,10 +30,7 @@ func (m *model) faultSteps(s State, i int, steps *search.Steps[State]) {
 		steps.Fault(t, "server %d STOPS", i+1)
 	}
 	if v.isPrimary() && s.left.Restarts > 0 {
-		t := s
-		t.left.Restarts--
-		m.restart(&t, i)
-		steps.Fault(t, "server %d RESTARTS with its data", i+1)
+		m.restartCleanly(s, i, steps)
 	}
 	if s.left.Losses > 0 {
 		m.loseData(s, i, steps)
@@ -84,8 +81,25 @@ func (m *model) promote(s State, i int, steps *search.Steps[State]) {
 	}
 }
 
+// restartCleanly adds the restarts of primary p that keep all its data. Unlike an append-only file,
+// a snapshot has the dataset's identity, which becomes master_replid2 as in a promotion.
+func (m *model) restartCleanly(s State, p int, steps *search.Steps[State]) {
+	v := &s.servers[p]
+	before := v.record
+	s.left.Restarts--
+	if before.countedFor == predecessor {
+		v.countedFor = loaded
+		steps.Fault(s, "server %d had RESTARTED just before its promotion", p+1)
+	}
+	m.restart(&s, p)
+	steps.Fault(s, "server %d RESTARTS from its append-only file", p+1)
+	if before.countedFor == itself && before.size > 0 {
+		v.countedFor = loaded
+		steps.Fault(s, "server %d RESTARTS from a snapshot with all its data", p+1)
+	}
+}
+
 // loseData adds the restarts of server i that lose data. A snapshot can have any number of servers.
-// It also has the dataset's identity, which becomes master_replid2 as in a promotion.
 func (m *model) loseData(s State, i int, steps *search.Steps[State]) {
 	s.left.Losses--
 	m.restart(&s, i)
@@ -95,7 +109,7 @@ func (m *model) loseData(s State, i int, steps *search.Steps[State]) {
 	steps.Fault(s, "server %d RESTARTS empty", i+1)
 	v.countedFor = itself
 	if v.isPrimary() {
-		v.countedFor = predecessor
+		v.countedFor = loaded
 	}
 	for size := 2; size <= m.Servers; size++ {
 		v.size = uint8(size)

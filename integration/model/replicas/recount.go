@@ -51,7 +51,7 @@ func (m *model) checkCounts(s *State, p int) bool {
 		return false
 	case m.Rules.NoSilentReplica && v.silentFor > 0:
 		return false
-	case v.countedFor == predecessor:
+	case v.countedFor == predecessor, v.countedFor == loaded:
 		return 2*connected == v.size || !m.Rules.PromotedNeedsHalf
 	}
 	return v.watch.phase != unwatched

@@ -51,6 +51,7 @@ type dataset uint8
 const (
 	unknown     dataset = iota
 	predecessor         // the one that master_replid2 names
+	loaded              // the same, but this process has replicated nothing
 	itself              // the one that master_replid names, which is therefore admitted
 )
 
