@@ -132,6 +132,41 @@ func TestAddressIsStillCheckedAfterAnEmptyRestart(t *testing.T) {
 	})
 }
 
+// A renamingClient lets its server get a new replication ID just before each check of the address.
+type renamingClient struct {
+	*fakenode.Address
+	server *fakenode.Node
+}
+
+func (c renamingClient) Redial(
+	ctx context.Context, use func(context.Context, redisnode.Node) error,
+) error {
+	c.server.ChangeReplicationID()
+	return c.Address.Redial(ctx, use)
+}
+
+// A restarted primary gets another ID when its first Redis replica returns.
+func TestNewReplicationIDOfTheSameProcessIsNoMove(t *testing.T) {
+	withReplicas(t, 1, func(r *replicated) {
+		r.restartWith(renamingClient{r.newAddress(), r.primary})
+		time.Sleep(time.Minute)
+		r.wantLogged(movedWarning, 0)
+		r.wantLogged(leftError, 0)
+	})
+}
+
+// A load balancer can lead to a replaced primary that has just booted.
+func TestLogDoesNotSayWhichOfTwoPrimariesToStop(t *testing.T) {
+	withReplicas(t, 1, func(r *replicated) {
+		r.restartWith(stuckClient{r.newAddress()})
+		r.address.MoveTo(fakenode.New("replaced:6379"))
+		time.Sleep(time.Minute)
+		r.wantLogged(movedWarning, 1)
+		r.wantStop(leftError, "only one of its servers is a primary")
+		r.wantLogged("stop", 0)
+	})
+}
+
 func TestPrimaryVotesAgainWhenItsAddressReturns(t *testing.T) {
 	withReplicas(t, 1, func(r *replicated) {
 		r.address.MoveTo(fakenode.New("never-had-a-replica:6379"))

@@ -40,8 +40,10 @@ func (e *missingReplicasError) ReplicaWait() time.Duration { return e.left }
 // Remedy returns what an operator can do to end the stop.
 func (e *missingReplicasError) Remedy() string {
 	switch {
-	case e.obstacle == errAddressMoved || e.replaced:
+	case e.replaced:
 		return stopOldPrimary
+	case e.obstacle == errAddressMoved:
+		return keepOnePrimary
 	case e.obstacle == nil:
 		return "wait until it votes again"
 	}
@@ -59,7 +61,7 @@ func (e *missingReplicasError) Error() string {
 	}
 	switch {
 	case e.obstacle == errAddressMoved:
-		return fmt.Sprintf("not voting: %s, and %v: %s", cause, e.obstacle, stopOldPrimary)
+		return fmt.Sprintf("not voting: %s, and %v: %s", cause, e.obstacle, e.Remedy())
 	case e.replaced:
 		return fmt.Sprintf("not voting: %s: %s. To undo the failover instead, stop the promoted"+
 			" server and restart this one", cause, stopOldPrimary)
