@@ -11,7 +11,8 @@
 -- until the majority is back. That covers a partition, in which an address may lead to both sides:
 -- Redis lists a silent replica for repl-timeout, 60 s by default. It also covers a partition that
 -- no client saw begin. A promoted server that never had a majority needs exactly half of the
--- servers instead, because its old primary then has no majority either.
+-- servers instead, because its old primary then has no majority either. The same goes for a primary
+-- that has loaded a snapshot, which looks like a Redis replica that restarted and was promoted.
 --
 -- A return restarts the wait only if a client sees it. Say that a Redis replica leaves at 03:00:00,
 -- returns for a moment at 03:01:40, and is promoted. This server still votes alone from 03:01:53,

@@ -20,7 +20,7 @@ type identity struct {
 	serial      int
 	runID       string // identifies the process
 	replid      string // identifies the dataset
-	replid2     string // the replication ID before a promotion
+	replid2     string // the replication ID before a promotion or a Reboot
 	isReplica   bool
 	promotions  int // in this process; stands for the bytes received by replication
 	replicas    int // number of connected replicas

@@ -25,15 +25,21 @@ func (n *Node) Resume() {
 }
 
 // RestartEmpty restarts the process without its data.
-func (n *Node) RestartEmpty() { n.restart(func() { n.entries = make(map[string]*entry) }) }
+func (n *Node) RestartEmpty() { n.restart(func(identity) { n.entries = make(map[string]*entry) }) }
 
-// Restart restarts the process with all its data, as if everything had been written to disk.
-func (n *Node) Restart() { n.restart(func() {}) }
+// Restart restarts the process with all its data, as from an append-only file.
+func (n *Node) Restart() { n.restart(func(identity) {}) }
+
+// Reboot restarts a primary that has had replicas, from the snapshot that it saves when it shuts
+// down. It has all its data, and shows its previous replication ID like a promoted replica.
+func (n *Node) Reboot() {
+	n.restart(func(old identity) { n.identity.replid2 = old.replid })
+}
 
 // RestartFromSnapshot restarts the process with the data of a snapshot, which may come from another
 // node.
 func (n *Node) RestartFromSnapshot(s *Snapshot) {
-	n.restart(func() { n.entries = copyEntries(s.entries) })
+	n.restart(func(identity) { n.entries = copyEntries(s.entries) })
 }
 
 // A Snapshot is a copy of a node's data.
@@ -54,14 +60,15 @@ func (n *Node) Flush() {
 }
 
 // restart starts a new process, as a primary. Connections break: messages in the inbox fail, and
-// listeners must resubscribe.
-func (n *Node) restart(load func()) {
+// listeners must resubscribe. load gets the identity of the old process.
+func (n *Node) restart(load func(old identity)) {
 	n.mu.Lock()
-	load()
+	old := n.identity
 	n.restarts++
 	n.paused = false
 	n.identity.renew(n.name)
 	n.identity.isReplica = false
+	load(old)
 	if n.restartQuarantine > 0 {
 		n.startQuarantine(n.restartQuarantine)
 	}

@@ -9,7 +9,7 @@ import (
 // promoted is the Redis replica of identityB, after its promotion.
 var promoted = datasetOf(identityA, identityB, 0)
 
-// failoverCases test the two steps of an admission, and the field overlap.
+// failoverCases test what counts as a promotion, its two steps, and the field overlap.
 var failoverCases = []testCase{
 	{"only this server's stamp passes the record to another identity", func(f *fixture) {
 		for _, mode := range []string{"", "renew", "lower", "vote"} {
@@ -23,6 +23,26 @@ var failoverCases = []testCase{
 			f.wantNode(fields)
 			send(stamp, script.Done)
 			f.wantHash(f.keys.Node, "servers", identityA+" 1")
+		}
+	}},
+	{"a server that has replicated nothing was not promoted", func(f *fixture) {
+		for _, c := range []struct {
+			process, mode string
+			replicas      int
+			want          byte
+		}{
+			{"run/0", "", 0, script.TooFewServers},
+			{"run/0", "renew", 0, script.TooFewServers},
+			{"run/0", "", 1, script.Done},
+			{"run/0", "lower", 0, script.Done},
+			{"run/0", "vote", 0, script.Done},
+			{"run/250", "", 0, script.Done},
+			{"", "", 0, script.Done}, // INFO does not say
+		} {
+			f.setServers("2")
+			dataset := datasetOf(identityA, identityB, c.replicas)
+			dataset.Process = c.process
+			f.admitWith(dataset, time.Minute, c.mode, c.want)
 		}
 	}},
 	{"a new identity has an overlap only if another server may be running", func(f *fixture) {

@@ -16,6 +16,7 @@ import (
 type pair struct {
 	primary, replica Subject
 	follow, promote  func()
+	reboot           func() // the primary, from a snapshot with all its data
 }
 
 func TestFakeReplica(t *testing.T) {
@@ -25,14 +26,15 @@ func TestFakeReplica(t *testing.T) {
 		primary: Subject{Node: primary, Data: primary},
 		replica: Subject{Node: replica, Data: replica},
 		follow:  func() { primary.ShowReplicas(1, 0); replica.Demote(primary) },
-		promote: replica.Promote,
+		promote: func() { primary.ShowReplicas(0, 0); replica.Promote() },
+		reboot:  primary.Reboot,
 	})
 }
 
 func TestRedisReplica(t *testing.T) {
 	t.Parallel()
 	redisproc.Require(t)
-	servers := redisproc.ForTest(t, 2)
+	servers := redisproc.ForTest(t, 2, redisproc.WithConfig("save 3600 1"))
 	primary, _ := overRedis(t, servers[0].Addr())
 	replica, _ := overRedis(t, servers[1].Addr())
 	replicaOf := func(of *redisproc.Node) func() {
@@ -42,8 +44,14 @@ func TestRedisReplica(t *testing.T) {
 			}
 		}
 	}
+	reboot := func() {
+		const empty = false
+		if err := servers[0].Restart(empty); err != nil {
+			t.Fatal(err)
+		}
+	}
 	checkReplica(t, pair{primary: primary, replica: replica,
-		follow: replicaOf(servers[0]), promote: replicaOf(nil)})
+		follow: replicaOf(servers[0]), promote: replicaOf(nil), reboot: reboot})
 }
 
 // checkReplica checks what the restart guard assumes about Redis replicas and their promotion.
@@ -100,9 +108,20 @@ func checkReplica(t *testing.T, p pair) {
 	}
 	replica.acquire(replica.guarded("ql1:other/1", promoted.Identity, maxTTL), script.Quarantined)
 	replica.release("ql1:me/1", script.Done)
+
+	p.reboot()
+	primary.eventually("the old primary answers", func() bool {
+		_, err := primary.Node.Describe(t.Context())
+		return err == nil
+	})
+	rebooted := primary.readDataset()
+	if rebooted.Process != "" && rebooted.Former != first.Identity { // Redis 6 shows neither
+		t.Errorf("rebooted: got %+v, want the former replication ID %s", rebooted, first.Identity)
+	}
+	primary.admitWith(rebooted, maxTTL, "", script.TooFewServers)
 }
 
-// readDataset parses INFO replication.
+// readDataset parses INFO.
 func (f *fixture) readDataset() (m Dataset) {
 	f.Helper()
 	connected := 0
@@ -118,6 +137,13 @@ func (f *fixture) readDataset() (m Dataset) {
 		}
 	}
 	m.Replicas = fmt.Sprint(connected)
+	server, err := f.Node.Describe(f.Context())
+	if err != nil {
+		f.Fatal(err)
+	}
+	if server.Replicated != "" {
+		m.Process = server.RunID + "/" + server.Replicated
+	}
 	return m
 }
 

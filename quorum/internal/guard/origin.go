@@ -2,10 +2,14 @@ package guard
 
 import (
 	"context"
+	"errors"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 )
+
+var errOriginUnknown = errors.New("not voting: INFO failed, so the client cannot tell a restart" +
+	" from a promotion. It asks again by itself")
 
 // An origin is the evidence that a dataset with a new ID lacks no write of the previous one. With
 // such evidence admit.lua keeps the node's record, and starts no quarantine. The script also checks
@@ -99,7 +103,8 @@ func aofWarning(settings *Settings, details redisnode.ServerInfo, hadReplicas bo
 
 // withOrigin returns info with the origin of its dataset. If the cached server information is about
 // another dataset, withOrigin reads it again, and returns the newer reply to INFO. Any request can
-// be the first to see a new ID, and an admission without evidence would start a quarantine.
+// be the first to see a new ID, and an admission without evidence would start a quarantine. It
+// would also take a primary that has loaded a snapshot for a promoted server.
 func (g *Guard) withOrigin(ctx context.Context, info infoReply) (_ infoReply, refusal, err error) {
 	state := redisnode.ParseReplication(info.text)
 	if info.err != nil || state.Role != "master" || state.NoReplID || state.Identity == noInfoID ||
@@ -107,7 +112,8 @@ func (g *Guard) withOrigin(ctx context.Context, info infoReply) (_ infoReply, re
 		return info, nil, nil
 	}
 	server := g.info.cached()
-	if !server.known && !g.settings.TrustAOF {
+	mayBePromoted := state.PreviousIdentity != ""
+	if !server.known && !g.settings.TrustAOF && !mayBePromoted {
 		return info, nil, nil // a first contact; the ID has rarely changed, so save the round trip
 	}
 	if cached := originOf(server.details); cached.identity == state.Identity {
@@ -115,10 +121,14 @@ func (g *Guard) withOrigin(ctx context.Context, info infoReply) (_ infoReply, re
 		return info, nil, nil
 	}
 	fresh, refusal, err := g.describeAgain(ctx)
-	if fresh.origin.identity == "" {
-		return info, refusal, err
+	if fresh.origin.identity != "" {
+		return fresh, refusal, err
 	}
-	return fresh, refusal, err
+	failedForNow := refusal == nil && err == nil && g.info.cached().stale
+	if mayBePromoted && failedForNow {
+		return info, errOriginUnknown, nil
+	}
+	return info, refusal, err
 }
 
 // isKept reports whether the reply to an admission shows the data of the last admission, under a

@@ -1,0 +1,87 @@
+package redlock_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+func TestRebootOfAReplacedPrimaryGivesOneHolder(t *testing.T) {
+	withReplicas(t, 1, func(r *replicated) {
+		held, err := r.TryLock(r.Context(), "k")
+		r.wantErr(err)
+		successor := r.primary.FailOver()
+		r.primary.Reboot()
+		r.wantOneHolder(held, successor)
+		r.address.MoveTo(successor)
+		r.awaitVote()
+		r.wantErr(r.try())
+	})
+}
+
+// A busyClient gets a temporary error whenever it asks for the whole of INFO.
+type busyClient struct{ *fakenode.Link }
+
+func (busyClient) Describe(context.Context) (redisnode.ServerInfo, error) {
+	return redisnode.ServerInfo{}, busyReply{}
+}
+
+type busyReply struct{}
+
+func (busyReply) Error() string { return "BUSY Redis is busy running a script" }
+func (busyReply) RedisError()   {}
+
+// Resume needs no handshake, so its client has not yet read how much the server has replicated.
+func TestFirstRequestOfAClientDoesNotTakeARebootForAPromotion(t *testing.T) {
+	t.Parallel()
+	for name, connect := range map[string]func(*fakenode.Node) redisnode.Node{
+		"INFO works": func(n *fakenode.Node) redisnode.Node { return n.Link() },
+		"INFO fails": func(n *fakenode.Node) redisnode.Node { return busyClient{n.Link()} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withReplicas(t, 1, func(r *replicated) {
+				held, err := r.TryLock(r.Context(), "k")
+				r.wantErr(err)
+				handle, err := held.Detach()
+				r.wantErr(err)
+				r.Close()
+				r.primary.FailOver()
+				r.primary.Reboot()
+
+				r.process = r.processAt(connect(r.primary), redlock.Config{Prefix: "{shop}:"})
+				_, err = r.Resume(r.Context(), handle)
+				r.wantErr(err, redlock.ErrNoQuorum)
+				r.restartAt(r.primary)
+				time.Sleep(time.Minute)
+				r.wantStop("may have been promoted")
+			})
+		})
+	}
+}
+
+func TestRebootedPrimaryWaitsForItsRedisReplica(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name           string
+		away, min, max time.Duration
+	}{
+		{"until it returns", 30 * time.Second, 30*time.Second + promotedQuarantine, time.Minute},
+		{"or for two minutes", time.Hour, minRecount, maxRecount},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			withReplicas(t, 1, func(r *replicated) {
+				began := time.Now()
+				r.primary.ShowReplicas(0, 0)
+				r.primary.Reboot()
+				returns := time.AfterFunc(c.away, func() { r.primary.ShowReplicas(1, 0) })
+				defer returns.Stop()
+				r.awaitVote()
+				r.wantTook(began, c.min, c.max)
+			})
+		})
+	}
+}
