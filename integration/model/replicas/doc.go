@@ -3,8 +3,8 @@
 // for two holders at once (G3 in package guard), or for two runs of a tick.
 //
 // Servers join, leave, form chains, and restart: from an append-only file, from a current or an
-// older snapshot, or empty. A promoted or restarted server has a new dataset identity that no client
-// has admitted yet.
+// older snapshot, or empty. A promoted or restarted server has a new dataset identity that no
+// client has admitted yet.
 //
 // The node's number of servers can fall in two ways. In a Redis Cluster, the primary lowers it by
 // what its CLUSTER NODES lists. Behind a plain address, it falls once the majority has been gone
