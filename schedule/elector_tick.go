@@ -91,7 +91,7 @@ func (e *Elector) confirm(ctx context.Context, only *term, asked time.Time) erro
 		return e.newError(redlock.ErrNoQuorum, quorum.Confirmation{})
 	}
 	lock := term.lock
-	got := confirmTick(ctx, term.ctx, e.access, lock, asked, e.guard)
+	got := e.access.ConfirmTick(ctx, term.ctx, lock, asked, e.guard)
 	switch {
 	case errors.Is(got.Err, quorum.ErrStopped):
 		got.Err = nil

@@ -1,4 +1,4 @@
-package schedule
+package backend
 
 import (
 	"context"
@@ -9,35 +9,34 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
-	"github.com/quorumlock/quorumlock/schedule/internal/backend"
 )
 
 // gocron asks its hooks only once for each tick, so an Elector and an unbound Locker ask stalled
 // nodes again. They do not wait for nodes that refuse connections, or that may not vote.
 const (
-	stallRetryDelay = 50 * time.Millisecond
-	// maxStallWait keeps the ticks of a long outage from piling up under a long TTL.
-	maxStallWait = 10 * time.Second
+	// StallRetryDelay is the pause before the next request.
+	StallRetryDelay = 50 * time.Millisecond
+	// MaxStallWait keeps the ticks of a long outage from piling up under a long TTL.
+	MaxStallWait = 10 * time.Second
 )
 
-// confirmTick records on the nodes that the holder of lock runs the tick of the given time. The
+// ConfirmTick records on the nodes that the holder of lock runs the tick of the given time. The
 // nodes refuse if an earlier holder has recorded a time that is not at least guard before it. While
-// nodes time out, confirmTick asks again until the lock or retrying ends. That is safe however late
+// nodes time out, ConfirmTick asks again until the lock or retrying ends. That is safe however late
 // the answer comes, because each request carries the same time.
 //
 // A tick can still run twice:
 //   - It starts late, and the nodes' clocks are behind by more than guard.
 //   - The process pauses between the confirmation and the run.
 //   - It waits in gocron's queue while an Elector loses and regains the lease.
-func confirmTick(
-	ctx, retrying context.Context, access backend.Access, lock *redlock.Lock, at time.Time,
-	guard time.Duration,
+func (a Access) ConfirmTick(
+	ctx, retrying context.Context, lock *redlock.Lock, at time.Time, guard time.Duration,
 ) quorum.Confirmation {
 	timedOut := func(e quorum.NodeErr) bool { return quorum.NoAnswerInTime(e.Err) }
 	for began := time.Now(); ; {
-		got := access.Engine.ConfirmLease(ctx, access.Hold(lock), at.UnixMilli(), guard)
+		got := a.Engine.ConfirmLease(ctx, a.Hold(lock), at.UnixMilli(), guard)
 		if got.Verdict != vote.HoldUnknown || got.TooNear || !slices.ContainsFunc(got.Errs, timedOut) ||
-			time.Since(began) >= maxStallWait || !clock.Sleep(retrying, stallRetryDelay) ||
+			time.Since(began) >= MaxStallWait || !clock.Sleep(retrying, StallRetryDelay) ||
 			lock.Remaining() <= 0 {
 			return got
 		}
