@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
@@ -144,6 +145,26 @@ func TestAStandbyDoesNotBlameAWorkingLeader(t *testing.T) {
 		e.sleepUntil(460 * time.Second)
 		e.want(3, "")
 	})
+}
+
+// The standby starts gocron in second :00, so "@every" is due on whole minutes there.
+func TestAStandbyDoesNotTakeAnIntervalForACrontab(t *testing.T) {
+	t.Parallel()
+	atStart := []gocron.JobOption{gocron.WithStartAt(gocron.WithStartImmediately())}
+	for _, setup := range []time.Duration{0, 3 * time.Second} {
+		for extra, opts := range [][]gocron.JobOption{nil, atStart} {
+			inEachElection(t, fmt.Sprint(setup, " of setup, runs at the start: ", extra), func(e *election) {
+				e.crontab("@every 2m")
+				e.jobOpts = opts
+				e.join()
+				e.setup = setup
+				e.sleepUntil(60400*time.Millisecond - setup)
+				e.join()
+				e.sleepUntil(460 * time.Second)
+				e.want(3+int32(extra), "")
+			})
+		}
+	}
 }
 
 func TestAnIntervalSurvivesDeploysOnlyWithACommonStartTime(t *testing.T) {

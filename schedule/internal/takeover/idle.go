@@ -21,7 +21,7 @@ const (
 // job since. One such call proves nothing, because it may be a RunNow, or an interval that ends
 // later on the leader. So a job is reported in two cases:
 //
-//   - Two calls in a row are unmatched, and both are on whole minutes, as those of a crontab are.
+//   - Two calls in a row are unmatched, and the job has fixed times; see hasFixedTimes.
 //     The leader may have started other jobs in between.
 //   - The leader has started nothing for twice the longest time between two of the job's calls.
 //
@@ -40,6 +40,7 @@ type IdleWatch struct {
 
 // A watchedJob is what an IdleWatch knows about one of gocron's jobs.
 type watchedJob struct {
+	firstAsked time.Duration
 	asked      time.Duration // its last call
 	longestGap time.Duration // between two calls
 	unchecked  time.Duration // the oldest call that awaits a read, or 0
@@ -73,7 +74,7 @@ func NewIdleWatch(nodes int, guard, now time.Duration) *IdleWatch {
 func (w *IdleWatch) Ask(key any, now time.Duration) (isNew bool) {
 	j, known := w.jobs[key]
 	if !known {
-		j = &watchedJob{asked: now}
+		j = &watchedJob{firstAsked: now, asked: now}
 		w.jobs[key] = j
 	}
 	j.longestGap = max(j.longestGap, now-j.asked)
@@ -167,20 +168,21 @@ func (w *IdleWatch) check(j *watchedJob, now, completeSince time.Duration) {
 		j.endIdlePeriod(now)
 	case now-call < startDelay:
 		return
-	case j.idle.first <= completeSince && !j.idle.reported, !w.continues(j.idle, call):
+	case j.idle.first <= completeSince && !j.idle.reported, !w.continues(j, call):
 		j.endIdlePeriod(now)
 		j.idle = idlePeriod{first: call, last: call, lastTick: w.lastTick}
 	default:
 		isLong := now-j.idle.first > 2*j.longestGap
-		j.idle.reportable = j.idle.reportable || isLong || w.isCrontab(j.idle.last, call)
+		j.idle.reportable = j.idle.reportable || isLong || w.hasFixedTimes(j, call)
 		j.idle.last = call
 		j.idle.lastTick = w.lastTick
 	}
 	j.unchecked = 0
 }
 
-// continues reports whether an unmatched call belongs to an idle period.
-func (w *IdleWatch) continues(p idlePeriod, call time.Duration) bool {
+// continues reports whether an unmatched call belongs to the job's idle period.
+func (w *IdleWatch) continues(j *watchedJob, call time.Duration) bool {
+	p := j.idle
 	switch {
 	case p.first == 0:
 		return false
@@ -188,15 +190,21 @@ func (w *IdleWatch) continues(p idlePeriod, call time.Duration) bool {
 		return true
 	}
 	// A mark at the time of the last call means that the leader was only late.
-	return w.lastTick > p.last+w.guard && w.isCrontab(p.last, call)
+	return w.lastTick > p.last+w.guard && w.hasFixedTimes(j, call)
 }
 
-// isCrontab reports whether two calls are on whole minutes, and do not fit an interval that counts
-// from the start of this replica.
-func (w *IdleWatch) isCrontab(earlier, later time.Duration) bool {
-	interval := (later - earlier).Round(time.Minute)
-	return max(earlier%time.Minute, later%time.Minute) < minuteJitter && interval > 0 &&
-		(earlier-w.created)%interval >= time.Second
+// hasFixedTimes reports whether the job's calls rule out an interval that counts from its start.
+// call is the one after the job's idle period.
+//
+// Whole minutes alone do not: "@every" drops the fraction of a second, so one start in 60 leads to
+// them. But no job starts before its Elector exists, so an interval cannot end sooner than its
+// length after that, less the fraction. An earlier call could still be a run at the start, so it
+// must be on a whole minute too, and not at the Elector's own start.
+func (w *IdleWatch) hasFixedTimes(j *watchedJob, call time.Duration) bool {
+	jitter := max(j.firstAsked%time.Minute, j.idle.last%time.Minute, call%time.Minute)
+	interval := (call - j.idle.last).Round(time.Minute)
+	firstWait := j.firstAsked - w.created
+	return jitter < minuteJitter && firstWait >= time.Second && firstWait <= interval-time.Second
 }
 
 // needsReport reports whether the job's idle period has yet to be reported.
