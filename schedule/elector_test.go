@@ -297,25 +297,60 @@ func TestTickAroundAHandOverIsNotFiredTwice(t *testing.T) {
 	})
 }
 
-// The nodes never record a leader's tick in the future, so a fast clock cannot block later leaders.
+// The leader runs the tick of 3:00 by its own clock, and leaves before its successor gets there.
+func TestUnequalClocksRepeatNoTick(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ leader, successor time.Duration }{
+		{time.Second, 0}, {20 * time.Second, 2 * time.Second}, {time.Minute, 0},
+		{0, -time.Minute}, {time.Minute, -time.Minute},
+	} {
+		inEachElection(t, fmt.Sprint(c.leader, " and ", c.successor), func(e *election) {
+			a := e.elector("a", c.leader, e.opts...)
+			time.Sleep(time.Second)
+			b := e.elector("b", c.successor, e.opts...)
+			e.sleepUntil(3*time.Minute - c.leader)
+			e.ok(a.IsLeader(e.Context()))
+			e.ok(a.Close())
+			e.sleepUntil(3*time.Minute - c.successor)
+			if err := b.IsLeader(e.Context()); !errors.Is(err, redlock.ErrHeld) {
+				e.Errorf("the same tick on the next leader: %v, want ErrHeld", err)
+			}
+			time.Sleep(time.Second)
+			e.ok(b.IsLeader(e.Context()))
+		})
+	}
+}
+
+// The leaders change every 20 s, also while the nodes' clocks approach the wrong reading.
 func TestFastClockDoesNotBlockLaterLeaders(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, 3)
-		a := f.elector("a", time.Hour)
+	for _, ahead := range []time.Duration{2 * time.Minute, time.Hour, 365 * 24 * time.Hour} {
+		inEachElection(t, ahead.String(), func(e *election) {
+			leader := e.elector("fast", ahead, e.opts...)
+			for i := range 8 {
+				time.Sleep(2 * time.Second)
+				if err := leader.IsLeader(e.Context()); err != nil {
+					e.Errorf("leader %d: %v", i, err)
+				}
+				time.Sleep(18 * time.Second)
+				e.ok(leader.Close())
+				leader = e.elector("right", 0, e.opts...)
+			}
+		})
+	}
+}
+
+func TestAFastClockCostsTheNextLeaderTicksWithAWarning(t *testing.T) {
+	t.Parallel()
+	inEachElection(t, "by 45 s", func(e *election) {
+		leader := e.elector("fast", 45*time.Second)
 		time.Sleep(time.Second)
-		b := f.elector("b", 0)
-		time.Sleep(time.Second)
-		if err := a.IsLeader(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if err := a.Close(); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(2 * time.Second)
-		if err := b.IsLeader(t.Context()); err != nil {
-			t.Errorf("the leader after one with a clock an hour ahead: %v", err)
-		}
+		e.join()
+		e.sleepUntil(30 * time.Second)
+		e.ok(leader.IsLeader(e.Context()))
+		e.ok(leader.Close())
+		e.sleepUntil(130 * time.Second)
+		e.want(1, "compare the replicas' clocks")
 	})
 }
 

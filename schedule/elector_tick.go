@@ -41,8 +41,9 @@ import (
 // This method implements gocron.Elector.
 func (e *Elector) IsLeader(ctx context.Context) error { return e.mayRun(ctx, "") }
 
-// errWithinGuard means that a tick is within WithGuard of the previous leader's last tick.
-var errWithinGuard = errors.New("the previous leader may have run this tick")
+// errWithinGuard means that a tick is not more than WithGuard after the previous leader's last.
+var errWithinGuard = errors.New("the previous leader may have run this tick; if this recurs," +
+	" compare the replicas' clocks")
 
 // mayRun implements IsLeader, and logs failures under the given job name, if there is one.
 func (e *Elector) mayRun(ctx context.Context, job string) error {

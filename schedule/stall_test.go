@@ -79,6 +79,19 @@ func askInTurn(ctx context.Context, hooks []gocron.Locker, interval time.Duratio
 	return runs.Load()
 }
 
+func TestAFastClockCostsAnUnboundLockerNoLateStart(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		fast, _ := NewLocker(f.client("fast", 45*time.Second))
+		right, _ := NewLocker(f.client("right", 0))
+		for _, n := range f.nodes.Nodes() {
+			n.Delay(400 * time.Millisecond) // so slow that each start needs a confirmation
+		}
+		if runs := askInTurn(f.Context(), []gocron.Locker{fast, right}, 10*time.Second); runs != 2 {
+			f.Errorf("got %d runs, want 2", runs)
+		}
+	})
+}
+
 func TestUnboundLockerKeepsTheSpacingAfterALateStart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

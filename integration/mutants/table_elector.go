@@ -3,6 +3,24 @@ package mutants
 // electorMutants are the mutants of the Elector and its takeover.
 var electorMutants = []Mutant{
 	{
+		Name:    "a new leader compares only the capped mark",
+		Rule:    "a leader's tick is newer than the previous leader's own clock",
+		File:    "internal/script/confirm.lua",
+		Old:     "prior = math.max(mark, asked)",
+		New:     "prior = mark",
+		Package: "./schedule",
+		Run:     "^TestUnequalClocksRepeatNoTick$",
+	},
+	{
+		Name:    "a new leader trusts any clock",
+		Rule:    "a clock that is far ahead does not stop the next leader",
+		File:    "internal/script/confirm.lua",
+		Old:     "asked > mark + tonumber(ARGV[5])",
+		New:     "false",
+		Package: "./schedule",
+		Run:     "^TestFastClockDoesNotBlockLaterLeaders$",
+	},
+	{
 		Name:    "a takeover ignores lost marks",
 		Rule:    "a late tick is newer than the data of a majority",
 		File:    "schedule/internal/takeover/tracker.go",

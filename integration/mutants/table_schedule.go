@@ -127,7 +127,7 @@ var scheduleMutants = []Mutant{
 		Name:    "a leader forgets its predecessor's tick",
 		Rule:    "ticks that arrive out of order also keep the guard",
 		File:    "internal/script/confirm.lua",
-		Old:     "'prior', prior or '0')",
+		Old:     "'prior', prior)",
 		New:     "'prior', '0')",
 		Package: "./schedule",
 		Run:     "^TestTickAroundAHandOverIsNotFiredTwice$",

@@ -179,7 +179,7 @@ func Confirm(
 	keys Keys, token string, reading int64, guard, counterTTL time.Duration,
 ) *redisnode.Command {
 	return Command(script.Confirm, keys.Lock, keys.Hash, token, reading,
-		guard.Milliseconds(), counterTTL.Milliseconds())
+		guard.Milliseconds(), counterTTL.Milliseconds(), time.Minute.Milliseconds())
 }
 
 // Command returns a command for any script. words holds the keys, then the arguments.

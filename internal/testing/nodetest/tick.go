@@ -195,6 +195,19 @@ var tickCases = []testCase{
 			f.confirm("ql1:me/2", now-1499, script.Done)
 			f.wantLeader(now-1499, "ql1:me/2")
 		}},
+	{"a new leader waits for the reading of a clock that was a minute ahead", func(f *fixture) {
+		ahead := f.setFastLeader(time.Minute)
+		f.confirm("ql1:me/2", f.now(), script.Conflict)
+		f.confirm("ql1:me/2", ahead+500, script.Conflict)
+		f.confirm("ql1:me/2", ahead+501, script.Done)
+		f.confirm("ql1:me/2", ahead, script.Conflict) // a late message
+	}},
+	{"a new leader discards the reading of a clock that was further ahead", func(f *fixture) {
+		f.setFastLeader(time.Minute + time.Millisecond)
+		now := f.now()
+		f.confirm("ql1:me/2", now, script.Done)
+		f.wantHash(f.keys.Hash, "asked", fmt.Sprint(now))
+	}},
 	{"another client's lease is not confirmed", func(f *fixture) {
 		if reply := f.confirm("ql1:me/1", f.now(), script.NoKey); reply.Time == 0 {
 			f.Error("got no TIME")
@@ -253,6 +266,17 @@ func (f *fixture) confirmation(token string, reading int64) *redisnode.Command {
 func (f *fixture) confirm(token string, reading int64, letter byte) script.Reply {
 	f.Helper()
 	return f.parsed(f.confirmation(token, reading), script.ParseConfirm, letter)
+}
+
+// setFastLeader stores a tick of two seconds ago, by a leader whose clock was ahead, and gives the
+// lease to ql1:me/2. It returns the reading of that clock.
+func (f *fixture) setFastLeader(ahead time.Duration) int64 {
+	mark := f.now() - 2000
+	reading := mark + ahead.Milliseconds()
+	f.Data.SetHash(f.keys.Hash, map[string]string{"mark": fmt.Sprint(mark), "by": "ql1:me/1",
+		"asked": fmt.Sprint(reading)}, week)
+	f.Data.Set(f.keys.Lock, "ql1:me/2", time.Minute)
+	return reading
 }
 
 // setRecord writes a tick record.

@@ -70,16 +70,23 @@ func (b *Builder) CommitMany(
 		Own: []any{key, b.Keys.Job(job), token, fencing}}
 }
 
+// maxLeaderLead is how far a leader's clock may be ahead of a node's without a repeated tick. It is
+// also the longest time for which a clock that jumps ahead can stop the next leader.
+const maxLeaderLead = time.Minute
+
 // Confirm returns the command that checks whether a leader's lease is still held, and stores now,
 // in ms, as the time of the leader's last tick. For guard, see confirm.lua.
 func (b *Builder) Confirm(name, token string, now int64, guard time.Duration) *redisnode.Command {
 	key := b.Keys.Lock(name)
-	confirm := newCommand(script.Confirm, key,
-		key, b.Keys.Counter(name), token, now, ceilMillis(guard), b.leaderTickTTL)
+	// A run lock changes hands at every tick, and its guard can span an interval. One fast clock
+	// would make the nodes refuse the other replicas all the time, so it gets no lead.
+	confirm, lead := script.Confirm, time.Duration(0)
 	if strings.HasPrefix(name, keyspace.Lease) {
-		confirm.Script = script.ConfirmLeader
+		confirm = script.ConfirmLeader
+		lead = maxLeaderLead
 	}
-	return confirm
+	return newCommand(confirm, key, key, b.Keys.Counter(name), token, now, ceilMillis(guard),
+		b.leaderTickTTL, lead.Milliseconds())
 }
 
 // LastTick returns the command that reads a lease, and what Confirm has stored.

@@ -26,7 +26,8 @@ const (
 // the answer comes, because each request carries the same time.
 //
 // A tick can still run twice:
-//   - It starts late, and the nodes' clocks are behind by more than guard.
+//   - The earlier holder's clock was ahead of the nodes' by more than guard, or with an Elector by
+//     more than a minute.
 //   - The process pauses between the confirmation and the run.
 //   - It waits in gocron's queue while an Elector loses and regains the lease.
 func (a Access) ConfirmTick(

@@ -31,10 +31,10 @@
 //   - The nodes cannot show that they have kept their data: nodes are joining, the restart guard is
 //     off, or Redis refuses INFO or may have evicted the mark.
 //
-// A wrong clock makes a late start repeat a tick only if the nodes also lose their data, or if the
-// previous leader lacked the option. A returning leader can repeat a queued tick if it never saw
-// the leader in between, and the nodes have lost that leader's mark. Refusing on a loss of data
-// alone would cost even a single replica its queued ticks.
+// A wrong clock makes a late start repeat a tick only if the nodes also lose their data, if it is
+// over a minute ahead, or if it was set back on a leader without the option. A returning leader can
+// repeat a queued tick if it never saw the leader in between, and the nodes have lost that leader's
+// mark. Refusing on a loss of data alone would cost even a single replica its queued ticks.
 //
 // A job is known only by its context, which Update replaces. A tick that stays in a singleton's
 // queue across an Update therefore looks new. Doubting every new job after one has ended would cost

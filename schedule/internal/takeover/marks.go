@@ -5,12 +5,9 @@ import (
 	"time"
 )
 
-// maxLead is how long a leader skips the ticks that a predecessor with a fast clock has run. A
-// clock that was a year ahead must not stop the jobs for a year.
-//
-// A leader whose clock is 3 s ahead runs the tick of 09:00:00 at 08:59:57. The node caps the mark
-// at its own clock, so a standby would conclude that the tick has not run. The leader therefore
-// also stores its own reading; see confirm.lua.
+// maxLead is how far in the future a mark may be and still refuse calls that have not begun. A
+// clock that was a year ahead must not stop the jobs for a year. Beyond maxLead, confirm.lua alone
+// decides those calls, because only a node can tell a fast predecessor from a slow successor.
 const maxLead = 10 * time.Second
 
 // A Node is what one node has stored about the election. See quorum.LastTick for the fields.

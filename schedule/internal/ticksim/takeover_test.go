@@ -249,7 +249,8 @@ func TestTakeover(t *testing.T) {
 					time.Sleep(time.Until(plain.began.Add(time.Hour)))
 					s := newTakeoverScene(kind, first+i, true, trace)
 					s.run()
-					return append(s.compare(plain, counts), s.checkCrontabs(counts)...)
+					return slices.Concat(s.compare(plain, counts), s.checkCrontabs(counts),
+						plain.checkRepeats(counts), s.checkRepeats(counts))
 				})
 				if lines != nil {
 					t.Errorf("seed %d failed; %s", first+i, strings.Join(lines, "\n"))

@@ -31,6 +31,7 @@ type gocronCall struct {
 	skew            time.Duration // of the replica's clock
 	led             bool          // the replica was the leader when gocron asked
 	option          bool          // the replica has WithTakeover
+	thawed          bool          // a freeze of the replica had just ended
 	err             error
 }
 
@@ -99,7 +100,7 @@ func (s *takeoverScene) compare(plain *takeoverScene, counts takeoverCounts) (vi
 		case len(runs) > 1 && n > 1:
 			counts["repeated both ways"]++
 		case len(runs) > 1:
-			judge(tick, "repeated", s.excuseRepeat(runs, plain))
+			judge(tick, "repeated", excuseRepeat(runs))
 		case n == 0:
 			counts["lost only without the option"]++
 		case n > 1:
@@ -118,14 +119,31 @@ func (s *takeoverScene) compare(plain *takeoverScene, counts takeoverCounts) (vi
 }
 
 // excuseRepeat returns why the option is not the cause of a tick's last run, or "".
-func (s *takeoverScene) excuseRepeat(runs []gocronCall, plain *takeoverScene) string {
-	switch c := runs[len(runs)-1]; {
-	case !c.option:
+func excuseRepeat(runs []gocronCall) string {
+	if !runs[len(runs)-1].option {
 		return "the replica lacks the option"
-	case c.led && s.kind == wrongClocks && c.answered-c.asked <= confirmTime:
-		return plain.compareElections(c, s)
 	}
 	return ""
+}
+
+// checkRepeats counts the repeated ticks by their cause, and returns those that gocron has asked
+// for in time. A clock is no excuse.
+func (s *takeoverScene) checkRepeats(counts takeoverCounts) (violations []string) {
+	for tick, runs := range s.runs() {
+		last := runs[len(runs)-1]
+		prefix := fmt.Sprintf("repeats (option in the scene %v, on the replica %v): ",
+			s.option, last.option)
+		switch late := last.clock()-tick.at > guard; {
+		case len(runs) == 1:
+		case late && last.thawed:
+			counts[prefix+"gocron asked late, after a freeze"]++
+		case late && s.mode(tick.job) == gocron.LimitModeWait:
+			counts[prefix+"gocron asked late, from its queue"]++
+		default:
+			violations = append(violations, fmt.Sprintf("%s%v ran again on %s", prefix, tick, last.by))
+		}
+	}
+	return violations
 }
 
 // seemsQueued reports whether a leader has had an earlier term, and the call is its first since the
