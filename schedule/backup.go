@@ -58,10 +58,10 @@ func (b *backupTimer) arm(d *dispatcher, j *job, t claim.Tick) {
 	var timer *time.Timer
 	timer = time.AfterFunc(clock.TimerDelay(wait), func() {
 		times := append(nextTicks(j.spec, at, time.Time{}, 2, at.Location()), time.Time{})
-		if !times[0].Equal(at) || j.isRemoved() || !d.life.claims.enter() {
+		if !times[0].Equal(at) || j.isRemoved() || !d.life.claims.Enter() {
 			return
 		}
-		defer d.life.claims.leave()
+		defer d.life.claims.Leave()
 		next := j.ticks.Tick(at, times[1])
 		b.mu.Lock()
 		current := b.timer == timer

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/schedule/internal/once"
+	"github.com/quorumlock/quorumlock/schedule/internal/runs"
 )
 
 // A Checkpoint says how far a job with [WithExactlyOnce] has got. Its times are whole milliseconds.
@@ -45,13 +46,13 @@ func (a storeAdapter) Load(
 	ctx context.Context, initial map[string]once.Checkpoint,
 ) (map[string]once.Checkpoint, error) {
 	found, err := a.store.Load(ctx, convertCheckpoints[Checkpoint](initial))
-	return convertCheckpoints[once.Checkpoint](found), safeRunError(err)
+	return convertCheckpoints[once.Checkpoint](found), runs.SafeError(err)
 }
 
 func (a storeAdapter) Advance(
 	ctx context.Context, job string, from, to once.Checkpoint, work func(context.Context) error,
 ) error {
-	return safeRunError(a.store.Advance(ctx, job, Checkpoint(from), Checkpoint(to), work))
+	return runs.SafeError(a.store.Advance(ctx, job, Checkpoint(from), Checkpoint(to), work))
 }
 
 func (a storeAdapter) MaxTransactions() int {

@@ -20,16 +20,10 @@ const minPause = time.Second
 func (j *job) claimOnTime(ctx context.Context, t claim.Tick) (*claim.Grant, error) {
 	for {
 		g, err := j.claimNow(ctx, t)
-		if !errors.As(err, new(rereadError)) || isFinal(err) || !j.pauseClaim(ctx, t, minPause) {
+		if !errors.As(err, new(rereadError)) || claim.IsFinal(err) || !j.pauseClaim(ctx, t, minPause) {
 			return g, err
 		}
 	}
-}
-
-// isFinal reports whether a further try would not change the result of a claim.
-func isFinal(err error) bool {
-	return !errors.Is(err, ErrTickUndecided) || errors.Is(err, redlock.ErrClosed) ||
-		errors.As(err, new(claim.ForgottenError))
 }
 
 // pauseClaim waits for d. It returns false if t would have no time left, or if ctx ends.

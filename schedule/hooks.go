@@ -48,10 +48,10 @@ func register(s gocron.Scheduler, d *dispatcher, j *job, sp spec.Spec, tags []st
 // Lock implements gocron.Locker. It claims the tick that is due.
 func (h *hooks) Lock(ctx context.Context, _ string) (gocron.Lock, error) {
 	j := h.job
-	if !h.life.claims.enter() {
+	if !h.life.claims.Enter() {
 		return nil, errShutDown
 	}
-	defer h.life.claims.leave()
+	defer h.life.claims.Leave()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(h.life.ctx, cancel)()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/schedule/internal/runs"
 )
 
 type schedulerState uint8
@@ -19,11 +20,10 @@ const (
 // A lifecycle says whether a Scheduler has started or is shutting down, and tracks the work that
 // Shutdown waits for.
 type lifecycle struct {
-	ctx         context.Context // canceled when Shutdown begins
-	cancel      context.CancelFunc
-	claims      inflight
-	missedCalls inflight       // calls of Observer.Missed
-	background  sync.WaitGroup // clock, scanner, announcements and startup ticks
+	ctx        context.Context // canceled when Shutdown begins
+	cancel     context.CancelFunc
+	claims     runs.Inflight
+	background sync.WaitGroup // clock, scanner, announcements and startup ticks
 
 	gocronStarted chan struct{} // closed when gocron has started
 	drained       chan struct{} // closed when gocron no longer needs to wait for runs

@@ -1,11 +1,10 @@
 package schedule
 
 import (
+	"cmp"
 	"time"
 
-	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
-	"github.com/quorumlock/quorumlock/schedule/internal/spec"
-	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
+	"github.com/quorumlock/quorumlock/schedule/internal/runs"
 )
 
 // An Observer receives the tick events of this replica, for metrics and logs. Any field may be nil.
@@ -49,55 +48,30 @@ type TickEvent struct {
 	Retries int
 }
 
-func (o *Observer) started(e TickEvent) {
-	if o != nil && o.Started != nil {
-		o.Started(e)
-	}
-}
-
-func (o *Observer) ended(e TickEvent) {
-	if o != nil && o.Ended != nil {
-		o.Ended(e)
-	}
-}
-
-func (o *Observer) skipped(e TickEvent) {
-	if o != nil && o.Skipped != nil {
-		o.Skipped(e)
-	}
-}
-
-// A missedReporter reports the missed and lost ticks of one job to Observer.Missed, or logs them.
-type missedReporter struct {
-	spec     *spec.Spec
+// An eventSink implements runs.Observer.
+type eventSink struct {
 	observer *Observer
-	log      *ticklog.Log
-	calls    *inflight     // calls of Observer.Missed, shared by all jobs
-	previous chan struct{} // closed when the job's latest call has returned
+	missed   func(TickEvent) // from WithMissed; may be nil
 }
 
-// Report implements recovery.Host. It calls the Observer in a new goroutine, because the Scanner
-// holds the claim lock and has other jobs to scan. Calls for one job keep their order.
-func (m *missedReporter) Report(r *recovery.Report) {
-	if m.observer == nil || m.observer.Missed == nil {
-		log := m.log.Missed
-		if r.Kind == ErrTickLost {
-			log = m.log.Lost
-		}
-		log(r.Job, r.First, r.Last, r.Count, r)
-		return
+func newEventSink(observer *Observer, missed func(TickEvent)) eventSink {
+	return eventSink{observer: cmp.Or(observer, new(Observer)), missed: missed}
+}
+
+func (s eventSink) Started(e runs.Event) { deliver(s.observer.Started, e) }
+func (s eventSink) Ended(e runs.Event)   { deliver(s.observer.Ended, e) }
+func (s eventSink) Skipped(e runs.Event) { deliver(s.observer.Skipped, e) }
+func (s eventSink) WantsMissed() bool    { return s.observer.Missed != nil || s.missed != nil }
+
+func (s eventSink) Missed(e runs.Event) {
+	deliver(s.observer.Missed, e)
+	deliver(s.missed, e)
+}
+
+// deliver passes an event to a function of the user, which may be nil.
+func deliver(to func(TickEvent), e runs.Event) {
+	if to != nil {
+		to(TickEvent{Tick: publicTick(e.Tick), Votes: e.Votes, Claim: e.Claim, Late: e.Late,
+			Took: e.Took, Err: e.Err, Earlier: e.Earlier, Retries: e.Retries})
 	}
-	previous, done := m.previous, make(chan struct{})
-	m.previous = done
-	m.calls.enter() // cannot fail: Shutdown closes calls only after the last claim has ended
-	go func() {
-		defer m.calls.leave()
-		defer close(done)
-		if previous != nil {
-			<-previous
-		}
-		tick := Tick{Job: r.Job, At: r.Last, Attempt: r.Attempt, Manual: r.Manual, Rerun: r.Rerun}
-		tick = tick.in(m.spec.Local(r.Last)).recordedWith(r.Offset)
-		m.observer.Missed(TickEvent{Tick: tick, Earlier: r.Count - 1, Err: r})
-	}()
 }

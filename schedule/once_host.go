@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/once"
+	"github.com/quorumlock/quorumlock/schedule/internal/runs"
 	"github.com/quorumlock/quorumlock/schedule/internal/source"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
@@ -54,9 +55,9 @@ func inTransaction(
 	return func(ctx context.Context, tick Tick) error {
 		return j.Call(ctx, once.Run{At: tick.At, Manual: tick.Manual, Rerun: tick.Rerun,
 			Work: func(txCtx context.Context, previous time.Time) error {
-				defer keepPanicStack()
+				defer runs.KeepPanicStack()
 				tick.Previous = previous
-				return safeRunError(run(&runContext{Context: txCtx, lockCtx: ctx}, tick))
+				return runs.SafeError(run(runs.CheckingLock(txCtx, ctx), tick))
 			}})
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/runs"
 	"github.com/quorumlock/quorumlock/schedule/internal/slots"
 	"github.com/quorumlock/quorumlock/schedule/internal/source"
 )
@@ -29,7 +30,7 @@ type queuedTick struct {
 	tick    claim.Tick
 	job     *job
 	pool    *slots.Pool
-	running *runningJobs
+	running *runs.Running
 
 	undecided int       // tries that the nodes could not decide
 	yields    int       // tries that met another replica's reservation
@@ -47,7 +48,7 @@ func (q *queuedTick) claimInSlot(ctx context.Context) (*claim.Grant, error) {
 			if !clock.Sleep(ctx, claim.ReservationTTL) {
 				return nil, claim.ErrTurnCanceled
 			}
-		case isFinal(err):
+		case claim.IsFinal(err):
 			return g, err
 		case errors.As(err, new(rereadError)):
 			if !q.awaitSource(ctx) {
@@ -68,7 +69,7 @@ func (q *queuedTick) claimInSlot(ctx context.Context) (*claim.Grant, error) {
 func (q *queuedTick) try(ctx context.Context) (g *claim.Grant, err error) {
 	j, t := q.job, q.tick
 	t.InSlot = true
-	if lock := q.running.heldLock(j.name); lock != nil && !j.claimer.AllowOverlap {
+	if lock := q.running.HeldLock(j.name); lock != nil && !j.claimer.AllowOverlap {
 		t.OwnRun = lock
 		return j.claimNow(ctx, t)
 	}

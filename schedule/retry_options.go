@@ -1,6 +1,10 @@
 package schedule
 
-import "time"
+import (
+	"time"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/runs"
+)
 
 // WithTimeout limits each call of the job's function to d, which must be positive. By default there
 // is no limit.
@@ -58,7 +62,7 @@ func Permanent(err error) error {
 	if err == nil {
 		return nil
 	}
-	return permanentError{safeRunError(err)}
+	return permanentError{runs.SafeError(err)}
 }
 
 type permanentError struct{ err error }

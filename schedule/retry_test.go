@@ -14,6 +14,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/runs"
 )
 
 var errDiskFull = errors.New("disk full")
@@ -108,7 +109,7 @@ func TestRetryStops(t *testing.T) {
 		"permanent": {func() error { return fmt.Errorf("export: %w", Permanent(errDiskFull)) },
 			FateFailed, "export: disk full"},
 		"permanent nil pointer": {func() error { return Permanent((*fs.PathError)(nil)) }, FateFailed,
-			safeRunError((*fs.PathError)(nil)).Error()},
+			runs.SafeError((*fs.PathError)(nil)).Error()},
 		"panic": {func() error { panic("oh") }, FateFailed, "schedule: run panicked: oh"},
 	} {
 		t.Run(name, func(t *testing.T) {

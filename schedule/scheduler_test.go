@@ -17,6 +17,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+	"github.com/quorumlock/quorumlock/schedule/internal/runs"
 )
 
 func TestEachTickRunsOnce(t *testing.T) {
@@ -281,7 +282,7 @@ func TestPanicsErrorsAndExits(t *testing.T) {
 		for i, want := range []func(error) bool{
 			func(err error) bool { return errors.Is(err, broken) },
 			func(err error) bool { return err != nil },
-			func(err error) bool { return errors.Is(err, errGoexit) },
+			func(err error) bool { return errors.Is(err, runs.ErrGoexit) },
 			func(err error) bool { return err == nil },
 		} {
 			if !want(got[i].Err) {

@@ -30,7 +30,7 @@ func (s *Scheduler) Shutdown(ctx context.Context) error {
 		<-s.stopped
 		return s.shutdownErr
 	}
-	claimsDone := s.life.claims.close()
+	claimsDone := s.life.claims.Close()
 	s.life.cancel()
 	if previous == stateStarted {
 		<-s.life.gocronStarted
@@ -51,7 +51,7 @@ func (s *Scheduler) Shutdown(ctx context.Context) error {
 
 // drainMissedCalls waits for calls of Observer.Missed, with the same time limit as for runs.
 func (s *Scheduler) drainMissedCalls() error {
-	done := s.life.missedCalls.close()
+	done := s.runner.Reporter.Calls.Close()
 	select {
 	case <-done:
 		return nil

@@ -150,7 +150,7 @@ var controlMutants = []Mutant{
 		Name:    "operator: a canceled run counts as interrupted",
 		Rule:    "a canceled run that returns an error has failed",
 		File:    "schedule/runner.go",
-		Old:     "!errors.Is(context.Cause(ctx), ErrRunCanceled)",
+		Old:     "!run.Canceled()",
 		New:     "true",
 		Package: "./schedule",
 		Run:     "^(TestCancelEndsOnlyTheRunsThatHaveStarted)$",

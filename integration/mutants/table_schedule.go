@@ -23,9 +23,9 @@ var scheduleMutants = []Mutant{
 	{
 		Name:    "attempts: started without the run lock",
 		Rule:    "an attempt that has lost its run lock does not start",
-		File:    "schedule/runner.go",
-		Old:     "if g.Repeatable && ctx.Err() != nil {",
-		New:     "if ctx == nil {",
+		File:    "schedule/internal/runs/run.go",
+		Old:     "if r.Repeatable() && r.ctx.Err() != nil {",
+		New:     "if r.ctx == nil {",
 		Package: "./schedule",
 		Run:     "^(TestAttemptThatLostItsLockDoesNotBegin)$",
 	},

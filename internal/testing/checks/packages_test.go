@@ -26,6 +26,7 @@ var layers = []string{
 	"schedule/internal/operate",
 	"schedule/internal/source",
 	"schedule/internal/once",
+	"schedule/internal/runs",
 	"schedule/internal/recovery",
 	"schedule/internal/takeover",
 	"schedule/internal/ticklog",

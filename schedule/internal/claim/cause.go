@@ -1,10 +1,13 @@
 package claim
 
 import (
+	"errors"
 	"sync/atomic"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // Causes remembers why this replica last failed to start ticks of a job. That explains missed ticks
@@ -12,7 +15,16 @@ import (
 //
 // A report has a cause only if the reporting replica has tried to start the tick. It never stores
 // the source's error, which may hold secrets.
-type Causes struct{ latest atomic.Pointer[causeNote] }
+type Causes struct {
+	latest        atomic.Pointer[causeNote]
+	quorumFailure atomic.Pointer[QuorumFailure]
+}
+
+// A QuorumFailure is the last tick for which too few nodes voted. The nodes do not store it.
+type QuorumFailure struct {
+	At    time.Time
+	Nodes []string // the nodes that did not vote
+}
 
 type causeNote struct {
 	ledger.CauseSpan
@@ -27,6 +39,31 @@ func (c *Causes) Note(at time.Time, cause ledger.Cause) {
 		span.Last = max(span.Last, old.Last)
 	}
 	c.latest.Store(&causeNote{CauseSpan: span})
+}
+
+// NoteQuorumFailure remembers which nodes did not vote, if err says that too few did. The status
+// page shows them beside the missed tick.
+func (c *Causes) NoteQuorumFailure(at time.Time, err error) {
+	if !lacksMajority(err) {
+		return
+	}
+	round, _ := errors.AsType[*redlock.RoundError](err)
+	failure := &QuorumFailure{At: at}
+	for _, e := range round.Errs {
+		if !errors.Is(e.Err, quorum.ErrJoining) { // a joining node has not failed
+			failure.Nodes = append(failure.Nodes, e.Node)
+		}
+	}
+	c.quorumFailure.Store(failure)
+	c.Note(at, ledger.CauseQuorum)
+}
+
+// QuorumFailure returns what NoteQuorumFailure has last remembered, or the zero value.
+func (c *Causes) QuorumFailure() QuorumFailure {
+	if failure := c.quorumFailure.Load(); failure != nil {
+		return *failure
+	}
+	return QuorumFailure{}
 }
 
 // Decided records that a replica has taken a tick, so that a further failure starts a new span.

@@ -1,10 +1,13 @@
-package schedule
+package runs
 
 import (
 	"errors"
 	"fmt"
 	"runtime/debug"
 )
+
+// ErrGoexit is the error of a run whose function has ended its goroutine.
+var ErrGoexit = errors.New("schedule: run called runtime.Goexit")
 
 // A jobPanic carries the stack of a job's panic through a CheckpointStore, which may call the job
 // on another goroutine.
@@ -15,8 +18,8 @@ type jobPanic struct {
 
 func (p *jobPanic) String() string { return fmt.Sprint(p.value) }
 
-// keepPanicStack turns a panic into a jobPanic. It must be deferred.
-func keepPanicStack() {
+// KeepPanicStack turns a panic into a jobPanic. It must be deferred.
+func KeepPanicStack() {
 	if v := recover(); v != nil {
 		panic(&jobPanic{v, debug.Stack()})
 	}
@@ -30,9 +33,9 @@ func panicStack(v any) []byte {
 	return debug.Stack()
 }
 
-// safeRunError returns the error of a run, or a substitute if that error's methods panic, as those
+// SafeError returns the error of a run, or a substitute if that error's methods panic, as those
 // of a nil pointer do. The methods are called later, where a panic would end the process.
-func safeRunError(err error) (safe error) {
+func SafeError(err error) (safe error) {
 	if err == nil {
 		return nil
 	}
@@ -43,6 +46,6 @@ func safeRunError(err error) (safe error) {
 		}
 	}()
 	_ = err.Error()
-	_ = errors.Is(err, errGoexit)
+	_ = errors.Is(err, ErrGoexit)
 	return err
 }

@@ -1,4 +1,4 @@
-package schedule
+package runs
 
 import (
 	"fmt"
@@ -14,8 +14,8 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 )
 
-// runningJobs has the runs in progress by job name, including runs of removed jobs.
-type runningJobs struct {
+// Running has the runs in progress by job name, including runs of removed jobs.
+type Running struct {
 	mu   sync.Mutex // guards runs
 	runs map[string][]*runEntry
 }
@@ -25,7 +25,7 @@ type runEntry struct {
 	lock  *redlock.Lock // the run lock, if the run has started in a slot
 }
 
-func (r *runningJobs) add(job string, g *claim.Grant) *runEntry {
+func (r *Running) add(job string, g *claim.Grant) *runEntry {
 	entry := &runEntry{began: time.Now()}
 	if g.Slot != nil {
 		entry.lock = g.Lock
@@ -39,7 +39,7 @@ func (r *runningJobs) add(job string, g *claim.Grant) *runEntry {
 	return entry
 }
 
-func (r *runningJobs) remove(job string, entry *runEntry) {
+func (r *Running) remove(job string, entry *runEntry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	i := slices.Index(r.runs[job], entry)
@@ -49,8 +49,8 @@ func (r *runningJobs) remove(job string, entry *runEntry) {
 	}
 }
 
-// longest returns how long the oldest run of a job has been in progress, if there is one.
-func (r *runningJobs) longest(job string) (time.Duration, bool) {
+// Longest returns how long the oldest run of a job has been in progress, if there is one.
+func (r *Running) Longest(job string) (time.Duration, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if runs := r.runs[job]; len(runs) > 0 {
@@ -59,9 +59,9 @@ func (r *runningJobs) longest(job string) (time.Duration, bool) {
 	return 0, false
 }
 
-// heldLock returns the run lock of the job's newest run, or nil unless that run has started in a
+// HeldLock returns the run lock of the job's newest run, or nil unless that run has started in a
 // slot and still holds the lock.
-func (r *runningJobs) heldLock(job string) (lock *redlock.Lock) {
+func (r *Running) HeldLock(job string) (lock *redlock.Lock) {
 	r.mu.Lock()
 	if runs := r.runs[job]; len(runs) > 0 {
 		lock = runs[len(runs)-1].lock
@@ -73,8 +73,8 @@ func (r *runningJobs) heldLock(job string) (lock *redlock.Lock) {
 	return lock
 }
 
-// names lists the jobs for an error message, and shortens a long list.
-func (r *runningJobs) names() string {
+// Names lists the jobs for an error message, and shortens a long list.
+func (r *Running) Names() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var names []string
