@@ -18,6 +18,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+	"github.com/quorumlock/quorumlock/schedule/internal/backend"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
@@ -120,7 +121,7 @@ func TestNewValidation(t *testing.T) {
 			"WithLocation":     WithGocron(gocron.WithLocation(time.UTC)),
 			"WithDistributedLocker": WithGocron(gocron.WithStopTimeout(time.Second),
 				gocron.WithDistributedLocker(l)),
-			"WithClock":           WithGocron(gocron.WithClock(gocronx.NewClock(l.access))),
+			"WithClock":           WithGocron(gocron.WithClock(gocronx.NewClock(backend.Open(c)))),
 			"WithConcurrency(0)":  WithConcurrency(0),
 			"replaces gocron":     func(o *options) { WithConcurrency(1)(o); withLimit(1)(o) },
 			"wait mode":           WithGocron(gocron.WithLimitConcurrentJobs(1, gocron.LimitModeWait)),

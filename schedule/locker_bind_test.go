@@ -65,7 +65,7 @@ func TestBindWarnsAboutIntervalJobs(t *testing.T) {
 func TestFirstTickAfterUpdateUsesNewSchedule(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const interval = firstPassDelay / 2
+		const interval = 500 * time.Millisecond // half the time until the first scan
 		f := newFleet(t, 3)
 		var runs atomic.Int64
 		f.untilMinute(1)

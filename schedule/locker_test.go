@@ -17,8 +17,8 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/backend"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
-	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 )
 
 // A lockerReplica is a process with a plain gocron scheduler and a Locker.
@@ -27,6 +27,7 @@ type lockerReplica struct {
 	fleet  *fleet
 	name   string
 	locker *Locker
+	client *redlock.Client
 
 	mu      sync.Mutex // guards refused
 	refused []error
@@ -35,6 +36,15 @@ type lockerReplica struct {
 func (f *fleet) lockerReplica(name string, opts ...LockerOption) *lockerReplica {
 	f.Helper()
 	return f.lockerReplicaOn(f.client(name, 0), name, opts...)
+}
+
+// clientWithWarnings returns a client that writes its warnings to log.
+func (f *fleet) clientWithWarnings(name string, log *logBuffer) *redlock.Client {
+	f.Helper()
+	handler := slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})
+	c, err := f.nodes.Client(redlock.Config{Identity: name, Logger: slog.New(handler)})
+	f.must(err)
+	return c
 }
 
 func (f *fleet) lockerReplicaOn(c *redlock.Client, name string, opts ...LockerOption) *lockerReplica {
@@ -47,7 +57,7 @@ func (f *fleet) lockerReplicaOn(c *redlock.Client, name string, opts ...LockerOp
 	if err != nil {
 		f.Fatal(err)
 	}
-	return &lockerReplica{Scheduler: s, fleet: f, name: name, locker: l}
+	return &lockerReplica{Scheduler: s, fleet: f, name: name, locker: l, client: c}
 }
 
 // job adds a job. A plain gocron task does not know its tick, so the task records the interval in
@@ -260,7 +270,7 @@ func TestLimitedRuns(t *testing.T) {
 				if err := ctx.Err(); err != nil {
 					t.Errorf("%s: the task's context at its end: %v", name, err)
 				}
-				seen, err := p.locker.access.Engine.Inspect(t.Context(), "ql:run:job")
+				seen, err := backend.Open(p.client).Engine.Inspect(t.Context(), "ql:run:job")
 				holder, votes, _ := quorum.Strongest(seen)
 				if err != nil || votes < 2 || vote.Identity(holder) != name {
 					t.Errorf("%s: the run lock at the task's end: %d votes of %q, %v", name, votes, holder, err)
@@ -335,10 +345,10 @@ func TestBindValidation(t *testing.T) {
 		if err := p.locker.Bind(p); !errors.Is(err, redlock.ErrInvalid) {
 			t.Errorf("Bind again: got %v", err)
 		}
-		// After Bind, Lock rejects the duplicate name within maxJobListAge.
+		// After Bind, Lock rejects the duplicate name within 50 ms.
 		p.job("twice", everySecond(), time.Second, 0)
 		p.Start()
-		time.Sleep(maxJobListAge + 2*time.Second + drainTime)
+		time.Sleep(50*time.Millisecond + 2*time.Second + drainTime)
 		if n := p.refusals(redlock.ErrInvalid); n < 2 {
 			t.Errorf("%d refusals of a name that two jobs share: %v", n, p.refused)
 		}
@@ -352,16 +362,15 @@ func TestLockerWarnsOfJobsThatCannotRun(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
-		var text strings.Builder
-		p, other := f.lockerReplica("a"), f.lockerReplica("b")
-		p.locker.tickLog = ticklog.New(slog.New(slog.NewTextHandler(&text, nil)))
+		var text logBuffer
+		p, other := f.lockerReplicaOn(f.clientWithWarnings("a", &text), "a"), f.lockerReplica("b")
 		for _, p := range []*lockerReplica{p, other} {
 			p.bind()
 			p.job("fine", everySecond(), time.Second, 0)
 			p.Start()
 		}
 		time.Sleep(3*time.Second + drainTime)
-		if text.Len() > 0 {
+		if len(text.String()) > 0 {
 			t.Errorf("logged for healthy jobs: %s", text.String())
 		}
 		p.job("twice", everySecond(), time.Second, 0)
@@ -475,8 +484,8 @@ func TestLockerWarnsOfAClockThatIsAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		log := new(logBuffer)
-		p := f.lockerReplicaOn(f.client("a", 3*time.Second), "a")
-		p.locker.tickLog = ticklog.New(slog.New(slog.NewTextHandler(log, nil)))
+		p := f.lockerReplicaOn(f.clientWithWarnings("a", log), "a")
+		f.nodes.StepClock(p.client, 3*time.Second)
 		p.job("job", everySecond(), time.Second, 0)
 		p.bind()
 		p.Start()
@@ -496,8 +505,8 @@ func TestStoppingLockerRunsTheTickThatItIsCommitting(t *testing.T) {
 		for _, n := range f.nodes.Nodes() {
 			n.Delay(trip)
 		}
-		log, p := new(logBuffer), f.lockerReplica("a")
-		p.locker.tickLog = ticklog.New(slog.New(slog.NewTextHandler(log, nil)))
+		log := new(logBuffer)
+		p := f.lockerReplicaOn(f.clientWithWarnings("a", log), "a")
 		p.job("job", everyMinute(), time.Minute, 0)
 		p.bind()
 		p.Start()

@@ -101,7 +101,11 @@ func TestTimedRetryThatIsStoppedWhileItWaitsIsLogged(t *testing.T) {
 		p := f.program("a")
 		p.retryAfter(f.oneTimeAt(time.Minute), 8*time.Second)
 		f.untilMinute(1.05)
-		f.must(p.RemoveJob(p.Scheduler.(*lockedScheduler).table.byName("job").ID))
+		for _, j := range p.Jobs() {
+			if running, _ := j.IsRunning(); !running {
+				f.must(p.RemoveJob(j.ID()))
+			}
+		}
 		f.untilMinute(3)
 		f.wantRunsAfter(0)
 		p.wantWarning("stopped, updated or removed")

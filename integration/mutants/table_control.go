@@ -41,7 +41,7 @@ var controlMutants = []Mutant{
 	{
 		Name:    "operator: a Locker does not sync",
 		Rule:    "a bound Locker repairs the records too",
-		File:    "schedule/locker_recovery.go",
+		File:    "schedule/internal/locker/tracker.go",
 		Old:     "time.AfterFunc(firstPassDelay, r.pass)",
 		New:     "r.stopControls(); time.AfterFunc(firstPassDelay, r.pass)",
 		Package: "./schedule",

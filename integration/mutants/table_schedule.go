@@ -81,7 +81,7 @@ var scheduleMutants = []Mutant{
 	{
 		Name:    "a Locker keeps the old schedule of an updated job",
 		Rule:    "after an Update, a bound Locker uses the new schedule",
-		File:    "schedule/locker_bind.go",
+		File:    "schedule/internal/locker/binding.go",
 		Old:     "maxJobListAge = 50 * time.Millisecond",
 		New:     "maxJobListAge = time.Hour",
 		Package: "./schedule",
@@ -135,7 +135,7 @@ var scheduleMutants = []Mutant{
 	{
 		Name:    "NewScheduler aligns no interval",
 		Rule:    "a deploy does not move an interval",
-		File:    "schedule/locker_rules.go",
+		File:    "schedule/internal/wrapper/plan.go",
 		Old:     "p.aligned = interval > 0 &&",
 		New:     "p.aligned = interval < 0 &&",
 		Package: "./schedule",
@@ -144,7 +144,7 @@ var scheduleMutants = []Mutant{
 	{
 		Name:    "NewScheduler reuses a request",
 		Rule:    "a job has no more runs than ticks and requests",
-		File:    "schedule/locker_requests.go",
+		File:    "schedule/internal/wrapper/requests.go",
 		Old:     "r.runNow--\n\t\treturn byRunNow",
 		New:     "return byRunNow",
 		Package: "./schedule",
@@ -153,17 +153,17 @@ var scheduleMutants = []Mutant{
 	{
 		Name:    "NewScheduler ignores a pause",
 		Rule:    "only RunNow starts a paused job",
-		File:    "schedule/locker_manual.go",
-		Old:     "t.ObeysPause = cause != byRunNow",
-		New:     "t.ObeysPause = false",
+		File:    "schedule/internal/wrapper/manual.go",
+		Old:     "pause := locker.ObeyPause",
+		New:     "pause := locker.IgnorePause",
 		Package: "./schedule",
 		Run:     "^TestNewSchedulerLetsOnlyRunNowIgnoreAPause$",
 	},
 	{
 		Name:    "NewScheduler skips an immediate job",
 		Rule:    "an immediate job waits for another replica's run of its name",
-		File:    "schedule/locker_manual.go",
-		Old:     "if !errors.Is(err, ErrTickOverlap) {",
+		File:    "schedule/internal/wrapper/manual.go",
+		Old:     "if !errors.Is(err, claim.ErrTickOverlap) {",
 		New:     "if true {",
 		Package: "./schedule",
 		Run:     "^TestImmediateJobNamedAfterItsIdentifierWaitsLikeAnyOther$",
@@ -171,7 +171,7 @@ var scheduleMutants = []Mutant{
 	{
 		Name:    "NewScheduler skips a timed retry",
 		Rule:    "a one-time job waits for the run that has added it",
-		File:    "schedule/locker_job.go",
+		File:    "schedule/internal/wrapper/job.go",
 		Old:     "len(times) != 1 ||",
 		New:     "len(times) >= 0 ||",
 		Package: "./schedule",

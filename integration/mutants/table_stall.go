@@ -14,7 +14,7 @@ var stallMutants = []Mutant{
 	{
 		Name:    "stalled grant repeats a tick",
 		Rule:    "an unbound Locker that got its lock late checks for another start",
-		File:    "schedule/locker_unbound.go",
+		File:    "schedule/internal/locker/unbound.go",
 		Old:     "if took <= u.spacing/4 {",
 		New:     "if true {",
 		Package: "./schedule",
@@ -23,7 +23,7 @@ var stallMutants = []Mutant{
 	{
 		Name:    "stalled start shortens the spacing",
 		Rule:    "the spacing counts from the start of a late run",
-		File:    "schedule/locker_unbound.go",
+		File:    "schedule/internal/locker/unbound.go",
 		Old:     "KeepFor(lock, u.spacing)",
 		New:     "KeepFor(lock, 0)",
 		Package: "./schedule",

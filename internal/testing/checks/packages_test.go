@@ -19,6 +19,8 @@ var layers = []string{
 	"schedule/sqlcheckpoint",
 	"schedule/checkpointtest",
 	"schedule",
+	"schedule/internal/wrapper",
+	"schedule/internal/locker",
 	"schedule/internal/inspect",
 	"schedule/internal/statuscache",
 	"schedule/internal/timeline",

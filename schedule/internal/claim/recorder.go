@@ -19,6 +19,8 @@ type Recorder struct {
 }
 
 const (
+	// DefaultHistory is the number of ticks that the nodes keep of a job without WithHistory.
+	DefaultHistory = 20
 	// minHistory is the number of ticks that the nodes always keep, because claims need them.
 	minHistory = 8
 	// minRetention is how long the nodes keep a tick, as far as ledger.MaxTicks allows. A missed

@@ -6,9 +6,6 @@ import (
 	"runtime/debug"
 )
 
-// ErrGoexit is the error of a run whose function has ended its goroutine.
-var ErrGoexit = errors.New("schedule: run called runtime.Goexit")
-
 // A jobPanic carries the stack of a job's panic through a CheckpointStore, which may call the job
 // on another goroutine.
 type jobPanic struct {

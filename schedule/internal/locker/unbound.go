@@ -1,4 +1,4 @@
-package schedule
+package locker
 
 import (
 	"context"
@@ -59,15 +59,15 @@ func (u *unboundLocker) lock(ctx context.Context, job string) (gocron.Lock, erro
 		last.asked = u.now()
 		last.apart = false
 	})
-	tickErr := &claim.Error{Kind: ErrTickUndecided, Job: job, At: u.now(), Cause: err}
+	tickErr := &claim.Error{Kind: claim.ErrTickUndecided, Job: job, At: u.now(), Cause: err}
 	if errors.Is(err, redlock.ErrHeld) {
-		tickErr.Kind = ErrTickTaken
+		tickErr.Kind = claim.ErrTickTaken
 		switch running, tooSoon := u.blockedByLastRun(job, err); {
 		case running:
-			tickErr.Kind = ErrTickOverlap
+			tickErr.Kind = claim.ErrTickOverlap
 			tickErr.Detail = claim.OverlapDetail
 		case tooSoon:
-			tickErr.Kind = ErrTickOverlap
+			tickErr.Kind = claim.ErrTickOverlap
 			tickErr.Cause = fmt.Errorf("%w: %w", errSpacing, err)
 			u.warnOnce.Do(func() {
 				u.access.Logger.Warn("schedule: ticks skipped because the job's interval is shorter"+
@@ -123,10 +123,10 @@ func (u *unboundLocker) start(
 		last.asked = u.now()
 		last.apart = false
 	})
-	kind := ErrTickUndecided
+	kind := claim.ErrTickUndecided
 	failure := quorum.Failure{Votes: got.Tally.Ours, Errs: got.Errs, Err: got.Err}
 	if got.TooNear {
-		kind = ErrTickTaken
+		kind = claim.ErrTickTaken
 		failure.Kind = redlock.ErrHeld
 		failure.Detail = "another run started while the nodes did not answer"
 	}

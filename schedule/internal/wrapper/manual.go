@@ -1,4 +1,4 @@
-package schedule
+package wrapper
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
-	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+	"github.com/quorumlock/quorumlock/schedule/internal/locker"
 )
 
 const (
@@ -30,7 +30,7 @@ var errNoTicks = errors.New("the job was removed, or has no tick before its stop
 
 // request asks gocron for a manual run, through any of its handles for the job.
 func (j *lockedJob) request(handle gocron.Job, cause runCause) error {
-	j.requests.add(cause, j.scheduler.locker.now())
+	j.requests.add(cause, j.scheduler.config.Now())
 	err := handle.RunNow()
 	if err != nil && j.requests.withdraw(cause) {
 		return err
@@ -45,7 +45,7 @@ func (j *lockedJob) runAtStart() {
 	}
 	var err error
 	for range maxStartTries {
-		err = j.request(j.bound.job, byStart)
+		err = j.request(j.bound.Handle, byStart)
 		if !errors.Is(err, gocron.ErrJobRunNowFailed) || !j.scheduler.table.isStarted() {
 			break
 		}
@@ -104,8 +104,8 @@ func (j *lockedJob) lockManual(ctx context.Context, cause runCause) (lock gocron
 	case err == nil:
 	case cause == byStart && j.isImmediate() && ctx.Err() != nil:
 		j.requests.addStart() // the next Start runs it, or removeIfFinished logs it
-	case cause == byStart && j.hasTicks() && (ctx.Err() != nil || errors.Is(err, ErrTickPaused)):
-		j.scheduler.locker.tickLog.Debug("schedule: no run at the start", j.Name, j.localNow(), err)
+	case cause == byStart && j.hasTicks() && (ctx.Err() != nil || errors.Is(err, claim.ErrTickPaused)):
+		j.scheduler.log.Debug("schedule: no run at the start", j.Name, j.localNow(), err)
 	default:
 		j.logNotStarted(cause, err)
 	}
@@ -143,7 +143,7 @@ func (j *lockedJob) claimAfterOtherRuns(ctx context.Context) (gocron.Lock, error
 	for claims.acquireUnless(ctx.Done()) {
 		lock, err := j.claimManual(ctx, byStart)
 		claims.release()
-		if !errors.Is(err, ErrTickOverlap) {
+		if !errors.Is(err, claim.ErrTickOverlap) {
 			return lock, err
 		}
 		clock.Sleep(ctx, overlapRetryDelay)
@@ -153,50 +153,32 @@ func (j *lockedJob) claimAfterOtherRuns(ctx context.Context) (gocron.Lock, error
 
 // claimManual claims a run that only this replica knows of. It does not wait for another run.
 func (j *lockedJob) claimManual(ctx context.Context, cause runCause) (gocron.Lock, error) {
-	l := j.scheduler.locker
-	ticks, recordTTL := j.tickSettings(ctx)
-	req := claim.NewManualRequest(j.Name, l.now())
-	t := ticks.RequestTick(req, recordTTL)
-	t.ObeysPause = cause != byRunNow
-	g, err := j.bound.claimer.ClaimManual(ctx, req, t)
-	if err != nil {
-		return nil, err
+	pause := locker.ObeyPause
+	if cause == byRunNow {
+		pause = locker.IgnorePause
 	}
-	return l.startRun(ctx, j.bound, g), nil
-}
-
-// tickSettings returns the settings of the ticks that have the job's name. Every claim stores them
-// on the nodes, so a manual run must have the same.
-func (j *lockedJob) tickSettings(ctx context.Context) (_ claim.Template, recordTTL time.Duration) {
-	l := j.scheduler.locker
-	bound := j.bound
-	var next, afterNext time.Time
-	if named := j.scheduler.table.byName(j.Name); named != nil {
-		bound = named.bound
-		times, _ := bound.dueTimes(ctx, l.now) // without times, the defaults apply
-		next = times.Next
-		afterNext = times.AfterNext()
+	var named locker.Job
+	if other := j.scheduler.table.byName(j.Name); other != nil {
+		named = other.bound
 	}
-	t := claim.NewTick(next, afterNext, l.options.grace)
-	recorder := bound.newRecorder(t, spec.Describe(bound.schedule, next.Location()))
-	return claim.Template{Grace: l.options.grace, Recorder: recorder}, t.RecordTTL()
+	return j.scheduler.claims.LockManual(ctx, j.bound, named, pause)
 }
 
 // logNotStarted logs a manual run that will not start.
 func (j *lockedJob) logNotStarted(cause runCause, err error) {
-	l := j.scheduler.locker
+	s := j.scheduler
 	switch {
 	case cause == byRunNow:
 		err = fmt.Errorf("RunNow: %w", err)
 	case j.isImmediate():
-		l.tickLog.ManualFailed(j.Name, l.now(), fmt.Errorf("immediate job: %w", err))
+		s.log.ManualFailed(j.Name, s.config.Now(), fmt.Errorf("immediate job: %w", err))
 		return
 	default:
 		err = fmt.Errorf("WithStartImmediately: %w", err)
 	}
-	if errors.Is(err, ErrTickOverlap) {
-		l.tickLog.ManualSkipped(j.Name, l.now(), err)
+	if errors.Is(err, claim.ErrTickOverlap) {
+		s.log.ManualSkipped(j.Name, s.config.Now(), err)
 	} else {
-		l.tickLog.ManualFailed(j.Name, l.now(), err)
+		s.log.ManualFailed(j.Name, s.config.Now(), err)
 	}
 }

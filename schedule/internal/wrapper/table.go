@@ -1,4 +1,4 @@
-package schedule
+package wrapper
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/google/uuid"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/locker"
 )
 
 // A lockedTable holds the jobs of a lockedScheduler, and knows whether it is running. gocron's own
@@ -163,22 +165,22 @@ func (t *lockedTable) isShutDown() bool {
 	return t.closed
 }
 
-// validJobs implements jobList.
-func (t *lockedTable) validJobs() (jobs map[string]boundJob, alive bool) {
+// ValidJobs implements locker.JobList.
+func (t *lockedTable) ValidJobs() (jobs map[string]locker.Job, alive bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	jobs = make(map[string]boundJob, len(t.names))
+	jobs = make(map[string]locker.Job, len(t.names))
 	for name, j := range t.names {
 		jobs[name] = j.bound
 	}
 	return jobs, !t.closed
 }
 
-// hasJob implements jobList.
-func (t *lockedTable) hasJob(_ context.Context, name string) bool { return t.byName(name) != nil }
+// HasJob implements locker.JobList.
+func (t *lockedTable) HasJob(_ context.Context, name string) bool { return t.byName(name) != nil }
 
-// retire implements jobList.
-func (t *lockedTable) retire(name string) {
+// Retire implements locker.JobList.
+func (t *lockedTable) Retire(name string) {
 	if j := t.byName(name); j != nil && !j.hasTicksLeft() { // or it has just taken over the name
 		j.retire()
 	}

@@ -1,4 +1,4 @@
-package schedule
+package locker
 
 import (
 	"context"
@@ -15,7 +15,6 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/backend"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
-	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 	"github.com/quorumlock/quorumlock/schedule/internal/validate"
 )
@@ -25,9 +24,9 @@ const (
 	// shortest interval, so the first tick after an Update uses the new schedule. Jobs that are due
 	// at the same time share one reload.
 	maxJobListAge = 50 * time.Millisecond
-	// longInterval is the interval from which Bind warns that a deploy or a restart can cost a
+	// LongInterval is the interval from which Bind warns that a deploy or a restart can cost a
 	// run. With a shorter interval, the next run follows soon.
-	longInterval = time.Hour
+	LongInterval = time.Hour
 )
 
 // rebindAdvice is for a program that uses a bound Locker with a second scheduler.
@@ -40,35 +39,15 @@ type binding struct {
 
 	mu        sync.Mutex       // guards the fields below
 	scheduler gocron.Scheduler // nil before Bind
-	jobs      map[string]boundJob
+	jobs      map[string]Job
 	loadedAt  time.Time
 	reloading chan struct{} // closed when the current reload ends; nil if there is none
 	shutDown  bool          // the scheduler has been shut down
 }
 
 // errBoundShutDown is the error of a call from a scheduler that has replaced the bound one.
-var errBoundShutDown = invalid("the scheduler that the locker is bound to is shut down; if you"+
+var errBoundShutDown = validate.Errorf("the scheduler that the locker is bound to is shut down; if you"+
 	" have replaced it, %s", rebindAdvice)
-
-// A boundJob is a job of the scheduler as of the last reload.
-type boundJob struct {
-	job      gocron.Job
-	schedule gocron.JobSchedule
-	interval time.Duration // if not 0, a tick is identified by the interval that contains it
-	err      error         // why the Locker refuses all ticks of the job
-
-	ignoresContext bool // the task is known to get no context
-
-	// These are kept across reloads.
-	claimer *claim.Claimer
-	cached  *cachedTimes
-}
-
-// cachedTimes holds the last non-empty list of run times that gocron returned for a job.
-type cachedTimes struct {
-	mu    sync.Mutex // guards times
-	times []time.Time
-}
 
 func (b *binding) isBound() bool {
 	b.mu.Lock()
@@ -81,7 +60,7 @@ func (b *binding) bind(s gocron.Scheduler, jobs []gocron.Job) (long []string, er
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.scheduler != nil {
-		return nil, invalid("the locker is already bound: %s", rebindAdvice)
+		return nil, validate.Errorf("the locker is already bound: %s", rebindAdvice)
 	}
 	long = b.load(jobs)
 	var errs []error
@@ -104,12 +83,12 @@ func (b *binding) bind(s gocron.Scheduler, jobs []gocron.Job) (long []string, er
 // b.mu must be held.
 func (b *binding) load(jobs []gocron.Job) (long []string) {
 	old := b.jobs
-	b.jobs = make(map[string]boundJob)
+	b.jobs = make(map[string]Job)
 	b.loadedAt = time.Now()
 	for _, gocronJob := range jobs {
 		name := gocronJob.Name()
 		if duplicate, ok := b.jobs[name]; ok {
-			duplicate.err = invalid("two jobs share this name: set unique names with gocron.WithName")
+			duplicate.err = validate.Errorf("two jobs share this name: set unique names with gocron.WithName")
 			b.jobs[name] = duplicate
 			continue
 		}
@@ -119,11 +98,11 @@ func (b *binding) load(jobs []gocron.Job) (long []string) {
 			j.cached = new(cachedTimes)
 		}
 		previous := j.interval
-		j.job = gocronJob
+		j.Handle = gocronJob
 		j.schedule = gocronJob.Schedule()
-		j.interval, j.err = intervalOf(j.schedule)
+		j.interval, j.err = IntervalOf(j.schedule)
 		b.jobs[name] = j
-		if j.interval >= longInterval && previous < longInterval {
+		if j.interval >= LongInterval && previous < LongInterval {
 			long = append(long, fmt.Sprintf("%s every %v", safetext.Text(name), j.interval))
 		}
 	}
@@ -142,35 +121,9 @@ func (b *binding) warnOfLongIntervals(long []string) {
 		"jobs", len(long), "names", long[:min(len(long), ticklog.MaxNames)])
 }
 
-// intervalOf returns the interval of a schedule, or 0 if it is not based on an interval. It returns
-// an error if a Locker cannot support the schedule.
-func intervalOf(schedule gocron.JobSchedule) (time.Duration, error) {
-	var interval time.Duration
-	switch s := schedule.(type) {
-	case gocron.DurationRandomJobSchedule:
-		return 0, invalid("a random interval: each replica would pick different times")
-	case gocron.DurationJobSchedule:
-		interval = s.Duration
-	case gocron.CronJobSchedule:
-		every, ok := spec.EveryInterval(s.Crontab)
-		if !ok {
-			return 0, nil
-		}
-		interval = every
-	case gocron.OneTimeJobSchedule:
-		return 0, spec.CheckSpacing(s.StartAt)
-	default:
-		return 0, nil
-	}
-	if interval < spec.MinInterval {
-		return 0, invalid("an interval of %v: must be at least %v", interval, spec.MinInterval)
-	}
-	return interval, nil
-}
-
 // find returns the job with the given name. It first reloads the jobs if the name is unknown, or
 // the cache is too old.
-func (b *binding) find(ctx context.Context, name string) (boundJob, error) {
+func (b *binding) find(ctx context.Context, name string) (Job, error) {
 	b.mu.Lock()
 	j, found := b.jobs[name]
 	if found && time.Since(b.loadedAt) <= maxJobListAge {
@@ -183,7 +136,7 @@ func (b *binding) find(ctx context.Context, name string) (boundJob, error) {
 }
 
 // reloadAndFind is like find, but always reloads the jobs.
-func (b *binding) reloadAndFind(ctx context.Context, name string) (boundJob, error) {
+func (b *binding) reloadAndFind(ctx context.Context, name string) (Job, error) {
 	b.mu.Lock()
 	reloaded := b.startReload()
 	b.mu.Unlock()
@@ -193,22 +146,22 @@ func (b *binding) reloadAndFind(ctx context.Context, name string) (boundJob, err
 // findAfter waits for a reload, and returns the job with the given name.
 func (b *binding) findAfter(
 	ctx context.Context, reloaded <-chan struct{}, name string,
-) (boundJob, error) {
+) (Job, error) {
 	select {
 	case <-reloaded:
 	case <-ctx.Done():
-		return boundJob{}, ctx.Err()
+		return Job{}, ctx.Err()
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	j, found := b.jobs[name]
 	switch {
 	case ctx.Err() != nil:
-		return boundJob{}, ctx.Err()
+		return Job{}, ctx.Err()
 	case b.shutDown:
-		return boundJob{}, errBoundShutDown
+		return Job{}, errBoundShutDown
 	case !found:
-		return boundJob{}, invalid("the scheduler that the locker is bound to has no such job;"+
+		return Job{}, validate.Errorf("the scheduler that the locker is bound to has no such job;"+
 			" if you have several, %s", rebindAdvice)
 	}
 	return j, j.err
@@ -217,11 +170,11 @@ func (b *binding) findAfter(
 // findDue returns the job with the given name, and its run times.
 func (b *binding) findDue(
 	ctx context.Context, name string, now func() time.Time,
-) (j boundJob, times gocronx.RunTimes, err error) {
+) (j Job, times gocronx.RunTimes, err error) {
 	if j, err = b.find(ctx, name); err != nil {
 		return j, times, err
 	}
-	times, err = j.dueTimes(ctx, now)
+	times, err = j.DueTimes(ctx, now)
 	if !errors.Is(err, gocron.ErrJobNotFound) {
 		return j, times, err
 	}
@@ -229,28 +182,28 @@ func (b *binding) findDue(
 	if j, err = b.reloadAndFind(ctx, name); err != nil {
 		return j, times, err
 	}
-	times, err = j.dueTimes(ctx, now)
+	times, err = j.DueTimes(ctx, now)
 	return j, times, err
 }
 
-// hasJob implements jobList.
-func (b *binding) hasJob(ctx context.Context, name string) bool {
+// HasJob implements JobList.
+func (b *binding) HasJob(ctx context.Context, name string) bool {
 	_, err := b.find(ctx, name)
 	return err == nil
 }
 
-// retire implements jobList. The user owns the scheduler, so its jobs stay.
-func (*binding) retire(string) {}
+// Retire implements JobList. The user owns the scheduler, so its jobs stay.
+func (*binding) Retire(string) {}
 
-// validJobs implements jobList. It reloads the jobs.
-func (b *binding) validJobs() (jobs map[string]boundJob, alive bool) {
+// ValidJobs implements JobList. It reloads the jobs.
+func (b *binding) ValidJobs() (jobs map[string]Job, alive bool) {
 	b.mu.Lock()
 	done := b.startReload()
 	b.mu.Unlock()
 	<-done
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	jobs = make(map[string]boundJob)
+	jobs = make(map[string]Job)
 	for name, j := range b.jobs {
 		if j.err == nil && validate.JobName(name) == nil {
 			jobs[name] = j
@@ -281,27 +234,4 @@ func (b *binding) startReload() <-chan struct{} {
 		}()
 	}
 	return b.reloading
-}
-
-// dueTimes returns the job's run times, including the one that is due. gocron's RunNow clears that
-// list, so it can be empty just when a tick is due. dueTimes then uses the previous list.
-func (j boundJob) dueTimes(ctx context.Context, now func() time.Time) (gocronx.RunTimes, error) {
-	times, err := gocronx.AwaitDue(ctx, j.job.NextRuns, now)
-	if err != nil {
-		return times, err
-	}
-	j.cached.mu.Lock()
-	defer j.cached.mu.Unlock()
-	if times.Empty() {
-		return gocronx.Split(j.cached.times, now()), nil
-	}
-	j.cached.times = slices.Clone(times.All)
-	return times, nil
-}
-
-// newRecorder returns the job's Recorder, given one of its ticks.
-func (j boundJob) newRecorder(t claim.Tick, description string) *claim.Recorder {
-	c := j.claimer
-	return claim.NewRecorder(c.Access.Engine, c.Job, description, defaultHistory,
-		t.Interval(), t.Grace)
 }
