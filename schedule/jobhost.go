@@ -19,10 +19,7 @@ func (h *jobHost) BeginClaim() bool { return h.d.life.claims.Enter() }
 func (h *jobHost) EndClaim()        { h.d.life.claims.Leave() }
 
 // Running also counts the runs of a removed job of the same name.
-func (h *jobHost) Running() bool {
-	_, running := h.d.runner.Running.Longest(h.job.name)
-	return running
-}
+func (h *jobHost) Running() bool { return h.d.runner.Running.Has(h.job.name) }
 
 func (h *jobHost) StartRun(g *claim.Grant) { h.d.startLate(h.job, g) }
 

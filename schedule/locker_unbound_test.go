@@ -52,8 +52,8 @@ func TestUnboundLockerWarnsAboutShortInterval(t *testing.T) {
 					}
 					for _, line := range lines {
 						warned++
-						if !strings.Contains(line, "level=WARN") || !strings.Contains(line, "Bind") {
-							t.Errorf("got %q, want a warning that recommends Bind", line)
+						if !strings.Contains(line, "level=WARN") || !strings.Contains(line, "NewScheduler") {
+							t.Errorf("got %q, want a warning that recommends NewScheduler", line)
 						}
 					}
 				}
@@ -143,7 +143,7 @@ func TestUnboundLockerWarnsOfReplicasThatFireApart(t *testing.T) {
 			e.ok(job.RunNow())
 			time.Sleep(5 * time.Minute)
 			for i := range logs {
-				if got := logs[i].lines("Locker.Bind"); len(got) != c.want {
+				if got := logs[i].lines("Locker.NewScheduler"); len(got) != c.want {
 					e.Errorf("replica %d logged %q, want %d such warnings", i, got, c.want)
 				}
 			}

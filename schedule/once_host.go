@@ -57,7 +57,7 @@ func inTransaction(
 			Work: func(txCtx context.Context, previous time.Time) error {
 				defer runs.KeepPanicStack()
 				tick.Previous = previous
-				return runs.SafeError(run(runs.CheckingLock(txCtx, ctx), tick))
+				return runs.SafeError(run(runs.CheckingLock(ContextWithTick(txCtx, tick), ctx), tick))
 			}})
 	}
 }

@@ -6,7 +6,7 @@ var waitMutants = []Mutant{
 		Name:    "a waiting tick is committed before the run lock",
 		Rule:    "a tick that waits has no record",
 		File:    "schedule/internal/claim/commit.go",
-		Old:     "if c.WaitForRun && t.Retry.Number == 0 {",
+		Old:     "if (c.WaitForRun || t.WaitsForRun) && t.Retry.Number == 0 {",
 		New:     "if policy = retryOnOverlap; false {",
 		Package: "./schedule",
 		Run:     "^TestOverlapWait$",

@@ -19,8 +19,10 @@ import (
 //
 // If the source of jobs fails, or another client has an unsafe list of nodes, the line ends with a
 // warning, and the status does not change.
-func Health(s *schedule.Scheduler) http.Handler {
-	replica, err := replicaOf(s)
+func Health(s *schedule.Scheduler) http.Handler { return newHealth(replicaOf(s)) }
+
+// newHealth returns the handler for a replica, or one that responds with err.
+func newHealth(replica *replica, err error) http.Handler {
 	if err != nil {
 		return errorHandler("Health", err)
 	}

@@ -24,8 +24,10 @@ import (
 //
 // A scrape waits at most five seconds for the nodes. While no majority answers, it succeeds within
 // one second, and the job metrics keep their last values. Unknown values are omitted.
-func Metrics(s *schedule.Scheduler) http.Handler {
-	replica, err := replicaOf(s)
+func Metrics(s *schedule.Scheduler) http.Handler { return newMetrics(replicaOf(s)) }
+
+// newMetrics returns the handler for a replica, or one that responds with err.
+func newMetrics(replica *replica, err error) http.Handler {
 	if err != nil {
 		return errorHandler("Metrics", err)
 	}

@@ -57,6 +57,11 @@ type page struct {
 //   - a failure that the nodes have lost with their data. Only a manual run can repeat that work.
 func Page(s *schedule.Scheduler, opts ...PageOption) http.Handler {
 	replica, err := replicaOf(s)
+	return newPage(replica, err, opts)
+}
+
+// newPage returns the handler for a replica, or one that responds with err.
+func newPage(replica *replica, err error, opts []PageOption) http.Handler {
 	p := &page{replica: replica}
 	for _, opt := range opts {
 		if opt == nil {

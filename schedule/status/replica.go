@@ -7,12 +7,19 @@ import (
 	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/internal/inspect"
+	"github.com/quorumlock/quorumlock/schedule/status/internal/command"
 )
 
-// A replica is a Scheduler as the handlers see it. The state that they share is in the Scheduler.
+// A replica is a Scheduler or a Locker as the handlers see it. That also has their shared state.
 type replica struct {
 	*inspect.Scheduler
-	public *schedule.Scheduler
+	public scheduler
+}
+
+// A scheduler has the methods of schedule.Scheduler that the handlers call.
+type scheduler interface {
+	Jobs() []schedule.JobInfo
+	command.Skipper
 }
 
 func replicaOf(s *schedule.Scheduler) (*replica, error) {

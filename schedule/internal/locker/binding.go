@@ -35,6 +35,7 @@ const rebindAdvice = "create each scheduler with Locker.NewScheduler, or call Ne
 // A binding caches the jobs of the gocron scheduler that a Locker is bound to.
 type binding struct {
 	access     backend.Access
+	grace      time.Duration
 	newClaimer func(job string) *claim.Claimer
 
 	mu        sync.Mutex       // guards the fields below
@@ -46,8 +47,8 @@ type binding struct {
 }
 
 // errBoundShutDown is the error of a call from a scheduler that has replaced the bound one.
-var errBoundShutDown = validate.Errorf("the scheduler that the locker is bound to is shut down; if you"+
-	" have replaced it, %s", rebindAdvice)
+var errBoundShutDown = validate.Errorf("the scheduler that the locker is bound to is shut down;"+
+	" if you have replaced it, %s", rebindAdvice)
 
 func (b *binding) isBound() bool {
 	b.mu.Lock()
@@ -88,22 +89,25 @@ func (b *binding) load(jobs []gocron.Job) (long []string) {
 	for _, gocronJob := range jobs {
 		name := gocronJob.Name()
 		if duplicate, ok := b.jobs[name]; ok {
-			duplicate.err = validate.Errorf("two jobs share this name: set unique names with gocron.WithName")
+			duplicate.err = validate.Errorf(
+				"two jobs share this name: set unique names with gocron.WithName")
 			b.jobs[name] = duplicate
 			continue
 		}
 		j, known := old[name]
 		if !known {
+			j.Key = Key{Name: name}
+			j.policy.Grace = b.grace
 			j.claimer = b.newClaimer(name)
 			j.cached = new(cachedTimes)
 		}
-		previous := j.interval
+		previous := j.policy.Interval
 		j.Handle = gocronJob
 		j.schedule = gocronJob.Schedule()
-		j.interval, j.err = IntervalOf(j.schedule)
+		j.policy.Interval, j.err = IntervalOf(j.schedule)
 		b.jobs[name] = j
-		if j.interval >= LongInterval && previous < LongInterval {
-			long = append(long, fmt.Sprintf("%s every %v", safetext.Text(name), j.interval))
+		if j.policy.Interval >= LongInterval && previous < LongInterval {
+			long = append(long, fmt.Sprintf("%s every %v", safetext.Text(name), j.policy.Interval))
 		}
 	}
 	return long
@@ -193,20 +197,20 @@ func (b *binding) HasJob(ctx context.Context, name string) bool {
 }
 
 // Retire implements JobList. The user owns the scheduler, so its jobs stay.
-func (*binding) Retire(string) {}
+func (*binding) Retire(Key) {}
 
 // ValidJobs implements JobList. It reloads the jobs.
-func (b *binding) ValidJobs() (jobs map[string]Job, alive bool) {
+func (b *binding) ValidJobs() (jobs map[Key]Job, alive bool) {
 	b.mu.Lock()
 	done := b.startReload()
 	b.mu.Unlock()
 	<-done
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	jobs = make(map[string]Job)
+	jobs = make(map[Key]Job)
 	for name, j := range b.jobs {
 		if j.err == nil && validate.JobName(name) == nil {
-			jobs[name] = j
+			jobs[j.Key] = j
 		}
 	}
 	return jobs, !b.shutDown

@@ -71,7 +71,7 @@ func (u *unboundLocker) lock(ctx context.Context, job string) (gocron.Lock, erro
 			tickErr.Cause = fmt.Errorf("%w: %w", errSpacing, err)
 			u.warnOnce.Do(func() {
 				u.access.Logger.Warn("schedule: ticks skipped because the job's interval is shorter"+
-					" than WithSpacing; call Locker.Bind or shorten WithSpacing",
+					" than WithSpacing; use Locker.NewScheduler or shorten WithSpacing",
 					"job", job, "spacing", u.spacing)
 			})
 		}
@@ -155,7 +155,8 @@ func (u *unboundLocker) recordStart(
 	if previous.apart {
 		u.bindOnce.Do(func() {
 			u.access.Logger.Warn("schedule: other replicas run the job between this replica's ticks;"+
-				" if it is a DurationJob, call Locker.Bind to run it once per interval", "job", job)
+				" if it is a DurationJob, use Locker.NewScheduler to run it once per interval",
+				"job", job)
 		})
 	}
 }

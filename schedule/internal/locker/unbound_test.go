@@ -28,7 +28,7 @@ func TestUnlockAfterALateStartLeavesTheSpacingToTheNodes(t *testing.T) {
 			defer c.Close()
 			c.Nodes(t.Context())
 			time.Sleep(15 * time.Second)
-			l := New(Config{Access: backend.Open(c)}, spacing)
+			l := New(NewConfig(backend.Open(c), 0, nil), spacing)
 			lock, err := l.unbound.tryLock(t.Context(), "report", time.Now())
 			if err != nil {
 				t.Fatal(err)

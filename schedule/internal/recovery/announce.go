@@ -76,6 +76,9 @@ func (a *Announcer) AnnounceIfDue(ctx context.Context, jobs func() []*Job) {
 	a.refreshAt = time.Now().Add(minRefreshInterval + rand.N(minRefreshInterval))
 }
 
+// AnnounceNow announces jobs that the nodes may not know yet. It blocks like announceAll.
+func AnnounceNow(ctx context.Context, jobs []*Job) { announceAll(ctx, jobs, writeAlways) }
+
 // announceAll announces all jobs, a batch at a time. It waits until the nodes have
 // handled each batch, or claims would time out behind the batches on a slow node. It stops early if
 // ctx ends.

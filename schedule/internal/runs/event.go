@@ -19,6 +19,9 @@ type Tick struct {
 	Offset ledger.Offset // of the tick's record
 }
 
+// TickKey is the key of a run's tick in its context.
+type TickKey struct{}
+
 // An Event is what package schedule documents as its TickEvent.
 type Event struct {
 	Tick              Tick

@@ -1,7 +1,10 @@
 package runs
 
 import (
+	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -90,4 +93,22 @@ func (r *Reporter) joinQueue(job string) (previous <-chan struct{}, done func())
 			delete(r.latest, job)
 		}
 	}
+}
+
+// AwaitCalls waits until the calls of Observer.Missed that have begun so far have returned, or ctx
+// ends. It returns the jobs whose calls are left.
+func (r *Reporter) AwaitCalls(ctx context.Context) (left []string) {
+	r.mu.Lock()
+	calls := maps.Clone(r.latest)
+	r.mu.Unlock()
+	for _, done := range calls {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			return slices.Sorted(maps.Keys(r.latest))
+		}
+	}
+	return nil
 }

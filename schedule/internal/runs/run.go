@@ -29,8 +29,10 @@ type Run struct {
 	cancel  context.CancelCauseFunc
 	untrack func()
 
-	stack  []byte            // of a panic
-	settle func(stored bool) // set by End; see ticklog.Log.SendingResult
+	called  bool              // the Observer has got the start
+	unknown bool              // without Err, nothing shows whether the work is done
+	stack   []byte            // of a panic
+	settle  func(stored bool) // set by End; see ticklog.Log.SendingResult
 }
 
 // Context returns the context of the run. Close cancels it.
@@ -45,6 +47,7 @@ func (r *Run) Canceled() bool { return errors.Is(context.Cause(r.ctx), control.E
 // Call reports the start, calls work, and sets Err. The caller must pass a panic to NotePanic.
 func (r *Run) Call(work func() error) {
 	started := r.Event
+	r.called = true
 	r.Err = ErrGoexit // overwritten if work returns or panics
 	r.runner.Reporter.Observer.Started(started)
 	if r.Repeatable() && r.ctx.Err() != nil { // canceled, or stalled until the next attempt may run
@@ -76,6 +79,9 @@ func (r *Run) resultText() string {
 	if r.Err != nil {
 		return "failed: " + safetext.ShortError(r.Err).Error()
 	}
+	if r.unknown {
+		return "ended"
+	}
 	return "succeeded"
 }
 
@@ -96,6 +102,9 @@ func (r *Run) Store() {
 func (r *Run) outcome() string {
 	if r.Err != nil {
 		return script.OutcomeFail
+	}
+	if r.unknown {
+		return script.OutcomeEnd
 	}
 	return script.OutcomeOK
 }

@@ -58,7 +58,7 @@ func (r *Runner) open(j Job, g *claim.Grant, endsWith *redlock.Lock) *Run {
 	run.ctx, run.cancel = r.newContext(endsWith)
 	run.untrack = r.Controls.Track(tick.Job, g.FirstFencing, run.cancel)
 	if g.Repeatable && j.Recovery != nil && !j.Claimer.HasCheckpoint {
-		j.Recovery.AttemptStarted(g.At)
+		j.Recovery.AttemptStarted(g.At, g.Attempt)
 	}
 	run.entry = r.Running.add(tick.Job, g)
 	return run

@@ -49,6 +49,12 @@ func (r *Running) remove(job string, entry *runEntry) {
 	}
 }
 
+// Has reports whether a run of the job is in progress.
+func (r *Running) Has(job string) bool {
+	_, running := r.Longest(job)
+	return running
+}
+
 // Longest returns how long the oldest run of a job has been in progress, if there is one.
 func (r *Running) Longest(job string) (time.Duration, bool) {
 	r.mu.Lock()

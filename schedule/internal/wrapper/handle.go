@@ -36,7 +36,7 @@ func (h *lockedHandle) RunNow() error {
 		return h.Job.RunNow()
 	case j.enter():
 		defer j.leave()
-		return j.request(h.Job, byRunNow)
+		return j.runNow(h.Job)
 	case j.LimitedRuns:
 		return gocron.ErrJobNotFound
 	}

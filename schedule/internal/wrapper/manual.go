@@ -10,7 +10,9 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/locker"
+	"github.com/quorumlock/quorumlock/schedule/internal/runs"
 )
 
 const (
@@ -19,6 +21,12 @@ const (
 	maxStartTries = 10
 	// overlapRetryDelay is the pause of a manual run that waits for another run.
 	overlapRetryDelay = 250 * time.Millisecond
+	// maxListenerWait is how long RunNow waits for the listeners of the previous run.
+	maxListenerWait = 5 * time.Second
+	// longWait is the time after which a run at the start that still waits is logged.
+	longWait = time.Minute
+	// maxRunNow is how many calls of RunNow may wait for one job. Each has a goroutine.
+	maxRunNow = 1000
 )
 
 // errStopped says that gocron has stopped before it fired a manual run.
@@ -28,9 +36,9 @@ var errStopped = errors.New("the scheduler was stopped")
 var errNoTicks = errors.New("the job was removed, or has no tick before its stop time: for" +
 	" a single run, use gocron.OneTimeJob")
 
-// request asks gocron for a manual run, through any of its handles for the job.
+// request asks gocron for a run outside the schedule, through any of its handles for the job.
 func (j *lockedJob) request(handle gocron.Job, cause runCause) error {
-	j.requests.add(cause, j.scheduler.config.Now())
+	j.requests.add(cause, j.now())
 	err := handle.RunNow()
 	if err != nil && j.requests.withdraw(cause) {
 		return err
@@ -38,11 +46,24 @@ func (j *lockedJob) request(handle gocron.Job, cause runCause) error {
 	return nil // if only gocron's answer was late, Lock already has the request
 }
 
+// runNow implements RunNow for a job that gocron has.
+func (j *lockedJob) runNow(handle gocron.Job) error {
+	if j.requests.count(byRunNow)+int(j.runNowClaims.Load()) >= maxRunNow {
+		return jobError(j.Name, fmt.Errorf("%w: %w: %d calls are waiting: try again later, and check"+
+			" the log for failures of Redis", gocron.ErrJobRunNowFailed, gocron.ErrSchedulerBusy, maxRunNow))
+	}
+	return j.request(handle, byRunNow)
+}
+
 // runAtStart asks for the run of WithStartImmediately, if the job has that option.
 func (j *lockedJob) runAtStart() {
-	if !j.runsAtStart() {
-		return
+	if j.runsAtStart() {
+		j.requestStart()
 	}
+}
+
+// requestStart asks gocron for a run at the start, and logs a failure.
+func (j *lockedJob) requestStart() {
 	var err error
 	for range maxStartTries {
 		err = j.request(j.bound.Handle, byStart)
@@ -59,18 +80,6 @@ func (j *lockedJob) runAtStart() {
 	}
 }
 
-// runAtStartAfterRun asks again for a run at the start that singleton mode has dropped. It blocks
-// until the run in progress has ended, which an Update may just have canceled.
-func (j *lockedJob) runAtStartAfterRun() {
-	s := j.scheduler
-	endTurn, _ := s.turns.await(context.Background(), j.Name) // only the context can make it fail
-	endTurn()
-	time.Sleep(overlapRetryDelay) // gocron frees a singleton only after Unlock has returned
-	if s.table.byID(j.ID) == j && s.table.isStarted() {
-		j.runAtStart()
-	}
-}
-
 // runAgain is RunNow for a OneTimeJob that has finished. It adds the job again, as an immediate one.
 func (j *lockedJob) runAgain() error {
 	if !j.scheduler.table.isStarted() {
@@ -78,107 +87,140 @@ func (j *lockedJob) runAgain() error {
 	}
 	plan := j.jobPlan
 	plan.Schedule = gocron.OneTimeJobSchedule{}
-	again := newLockedJob(j.scheduler, plan, j.task)
+	plan.options = gocronx.WithoutBounds(plan.options)
+	again := newLockedJob(j.scheduler, plan)
 	again.lastRun = j.lastRun
 	again.requests.add(byRunNow, time.Time{})
 	_, err := j.scheduler.add(again, j.ID, gocron.OneTimeJob(gocron.OneTimeJobStartImmediately()))
 	return err
 }
 
-// stopped drops the calls of RunNow that gocron has not fired before it stopped.
+// stopped drops the requests that gocron has not fired before it stopped.
 func (j *lockedJob) stopped() {
 	for j.requests.withdraw(byRunNow) {
 		j.logNotStarted(byRunNow, errStopped)
 	}
+	j.requests.withdrawOffers()
 	j.removeIfFinished()
 }
 
-// lockManual claims a manual run, and logs a failure.
-func (j *lockedJob) lockManual(ctx context.Context, cause runCause) (lock gocron.Lock, err error) {
-	if cause == byStart {
-		lock, err = j.claimInTurn(ctx)
-	} else {
-		lock, err = j.claimRunNow(ctx)
+// claimManual claims a run that only this replica knows of, and logs a failure.
+func (j *lockedJob) claimManual(
+	ctx context.Context, turn *turn, cause runCause,
+) (*runs.Task, error) {
+	if cause == byRunNow {
+		run, err := j.claimRunNow(ctx, turn)
+		if err != nil {
+			j.logNotStarted(cause, err)
+		}
+		return run, err
 	}
+	run, err := j.claimAtStart(ctx, turn)
+	needless := errors.Is(err, claim.ErrTickPaused) || errors.Is(err, claim.ErrTickOverlap)
 	switch {
 	case err == nil:
-	case cause == byStart && j.isImmediate() && ctx.Err() != nil:
+	case j.isImmediate() && ctx.Err() != nil:
 		j.requests.addStart() // the next Start runs it, or removeIfFinished logs it
-	case cause == byStart && j.hasTicks() && (ctx.Err() != nil || errors.Is(err, claim.ErrTickPaused)):
-		j.scheduler.log.Debug("schedule: no run at the start", j.Name, j.localNow(), err)
+	case j.hasTicks() && (ctx.Err() != nil || needless):
+		j.log.Debug("schedule: no run at the start", j.Name, j.localNow(), err)
+	case !claim.IsFinal(err): // it goes to the end of gocron's queue
+		j.warnOfLongWait()
+		j.requestStart()
 	default:
 		j.logNotStarted(cause, err)
 	}
-	return lock, err
+	return run, err
 }
 
-// claimRunNow claims the run of RunNow, which waits for no other run.
-func (j *lockedJob) claimRunNow(ctx context.Context) (gocron.Lock, error) {
-	endTurn := j.scheduler.turns.takeIfFree(j.Name)
-	lock, err := j.claimManual(ctx, byRunNow)
-	return endTurnAfter(lock, err, endTurn)
-}
-
-// claimInTurn claims a run at the start, or that of an immediate job. It first waits for earlier
-// runs of the name on this replica, which an Update may just have canceled.
-func (j *lockedJob) claimInTurn(ctx context.Context) (gocron.Lock, error) {
-	endTurn, err := j.scheduler.turns.await(ctx, j.Name)
-	if err != nil {
-		return nil, err
+// claimRunNow claims the run of RunNow. Only that of a waiting singleton waits for another run.
+func (j *lockedJob) claimRunNow(ctx context.Context, turn *turn) (*runs.Task, error) {
+	j.runNowClaims.Add(1)
+	defer j.runNowClaims.Add(-1)
+	switch {
+	case j.mustShedCall():
+		return nil, errBacklog
+	case j.waitingSingleton:
+		turn.take(ctx)
+		return j.claimWhile(ctx, locker.IgnorePause, isOverlap)
+	case j.task.isInListeners(): // one of them may be the caller
+		turn.takeWithin(ctx, maxListenerWait)
 	}
-	var lock gocron.Lock
-	if j.isImmediate() || j.LimitedRuns {
-		lock, err = j.claimAfterOtherRuns(ctx)
-	} else {
-		lock, err = j.claimManual(ctx, byStart)
-	}
-	return endTurnAfter(lock, err, endTurn)
+	turn.takeIfFree()
+	return j.claimOnce(ctx, locker.IgnorePause)
 }
 
-// claimAfterOtherRuns claims a run that another replica's run does not replace, and so waits for
-// that run. An immediate job has its own arguments. Limited runs count on each replica, so a run at
-// the start that was skipped would only move to a later tick.
-func (j *lockedJob) claimAfterOtherRuns(ctx context.Context) (gocron.Lock, error) {
+// claimAtStart claims a run at the start, or that of an immediate job. It first waits for earlier
+// runs of the name on this replica, which an Update may just have canceled. It waits for the nodes
+// without a limit, unless that would block gocron's queue.
+//
+// It also waits for another replica's run if that does not replace this one. An immediate job has
+// its own arguments. Limited runs count on each replica, so a run at the start that was skipped
+// would only move to a later tick.
+func (j *lockedJob) claimAtStart(ctx context.Context, turn *turn) (*runs.Task, error) {
+	j.takeTurnOrWarn(ctx, turn)
+	defer time.AfterFunc(longWait, j.warnOfLongWait).Stop()
+	return j.claimWhile(ctx, locker.ObeyPause, func(err error) bool {
+		if isOverlap(err) {
+			return j.isImmediate() || j.LimitedRuns
+		}
+		return !claim.IsFinal(err) && j.scheduler.JobsWaitingInQueue() == 0
+	})
+}
+
+// takeTurnOrWarn waits for the turn. A long queue is no mistake, so it warns only if a single run
+// has kept it waiting for long.
+func (j *lockedJob) takeTurnOrWarn(ctx context.Context, turn *turn) {
+	defer time.AfterFunc(longWait, func() {
+		if running, _ := j.scheduler.config.Running.Longest(j.Name); running > longWait/2 {
+			j.warnOfLongWait()
+		}
+	}).Stop()
+	turn.take(ctx)
+}
+
+func isOverlap(err error) bool { return errors.Is(err, claim.ErrTickOverlap) }
+
+// claimWhile repeats claimOnce while waitsFor accepts its error.
+func (j *lockedJob) claimWhile(
+	ctx context.Context, pause locker.PauseRule, waitsFor func(error) bool,
+) (*runs.Task, error) {
 	claims := j.scheduler.turns.claims
-	for claims.acquireUnless(ctx.Done()) {
-		lock, err := j.claimManual(ctx, byStart)
-		claims.release()
-		if !errors.Is(err, claim.ErrTickOverlap) {
-			return lock, err
+	for claims.AcquireUnless(ctx.Done()) {
+		run, err := j.claimOnce(ctx, pause)
+		claims.Release()
+		if !waitsFor(err) {
+			return run, err
 		}
 		clock.Sleep(ctx, overlapRetryDelay)
 	}
 	return nil, ctx.Err()
 }
 
-// claimManual claims a run that only this replica knows of. It does not wait for another run.
-func (j *lockedJob) claimManual(ctx context.Context, cause runCause) (gocron.Lock, error) {
-	pause := locker.ObeyPause
-	if cause == byRunNow {
-		pause = locker.IgnorePause
+// claimOnce claims a manual run. An immediate job has the settings of the ticks of its name.
+func (j *lockedJob) claimOnce(ctx context.Context, pause locker.PauseRule) (*runs.Task, error) {
+	bound := j.bound
+	if named := j.scheduler.table.onlyOfName(j.Name); named != nil && j.isImmediate() {
+		bound = named.bound
 	}
-	var named locker.Job
-	if other := j.scheduler.table.byName(j.Name); other != nil {
-		named = other.bound
-	}
-	return j.scheduler.claims.LockManual(ctx, j.bound, named, pause)
+	run, err := j.claims.ClaimManual(ctx, bound, pause)
+	j.noteClaim(err)
+	return run, err
 }
 
 // logNotStarted logs a manual run that will not start.
 func (j *lockedJob) logNotStarted(cause runCause, err error) {
-	s := j.scheduler
 	switch {
 	case cause == byRunNow:
 		err = fmt.Errorf("RunNow: %w", err)
 	case j.isImmediate():
-		s.log.ManualFailed(j.Name, s.config.Now(), fmt.Errorf("immediate job: %w", err))
+		j.log.ManualFailed(j.Name, j.now(), fmt.Errorf("immediate job: %w", err))
 		return
 	default:
 		err = fmt.Errorf("WithStartImmediately: %w", err)
 	}
 	if errors.Is(err, claim.ErrTickOverlap) {
-		s.log.ManualSkipped(j.Name, s.config.Now(), err)
+		j.log.ManualSkipped(j.Name, j.now(), err)
 	} else {
-		s.log.ManualFailed(j.Name, s.config.Now(), err)
+		j.log.ManualFailed(j.Name, j.now(), err)
 	}
 }

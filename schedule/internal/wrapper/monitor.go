@@ -22,9 +22,7 @@ func newLockedMonitor(s *lockedScheduler, user gocron.SchedulerMonitor) *lockedM
 
 // SchedulerStarted is called by Start, unless the scheduler was already started.
 func (m *lockedMonitor) SchedulerStarted() {
-	for _, j := range m.scheduler.table.start() {
-		j.runAtStart()
-	}
+	m.scheduler.started()
 	m.SchedulerMonitor.SchedulerStarted()
 }
 
@@ -51,7 +49,7 @@ func (m *lockedMonitor) JobUnregistered(job gocron.Job) {
 func (m *lockedMonitor) ConcurrencyLimitReached(limitType string, job gocron.Job) {
 	handle := m.scheduler.handleOf(job)
 	if j := m.scheduler.table.byID(job.ID()); j != nil {
-		j.dropped(limitType)
+		j.dropped()
 	}
 	m.SchedulerMonitor.ConcurrencyLimitReached(limitType, handle)
 }

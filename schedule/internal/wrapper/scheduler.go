@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/go-co-op/gocron/v2"
 	"github.com/google/uuid"
 
-	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/locker"
@@ -19,31 +19,36 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/validate"
 )
 
-// A lockedScheduler is the result of Locker.NewScheduler. It wraps gocron's scheduler, which keeps
-// the timers and calls the tasks:
-//
-//   - NewJob checks a job and adapts its options; see plan.go.
-//   - Each job gets a lockedJob as its locker, which claims its ticks and manual runs.
-//   - The user gets a lockedHandle, so that the lockedJob learns of RunNow.
-//   - The lockedMonitor learns when gocron starts, stops, removes a job or drops a run.
+// A lockedScheduler is the result of Locker.NewScheduler. The user gets a lockedHandle for each
+// job, so that the job learns of RunNow. The lockedMonitor learns when gocron starts, stops,
+// removes a job or drops a run.
 type lockedScheduler struct {
 	gocron.Scheduler
-	config  locker.Config
+	group   *Group
+	config  *locker.Config
 	claims  Claims
 	log     *ticklog.Log
-	traits  gocronx.SchedulerTraits
 	table   *lockedTable
 	turns   *runTurns
 	monitor *lockedMonitor
 
-	editing  semaphore // held while a job is added, or a finished one is removed
-	starting semaphore // held by Start
+	traits gocronx.SchedulerTraits
+	repeat []repeatOption // taken out of traits.JobOptions
+
+	ctx        context.Context // ends when Shutdown begins
+	cancel     context.CancelFunc
+	wasStarted atomic.Bool
+	stopping   atomic.Int32 // calls of StopJobs and Shutdown in progress
+
+	editing     runs.Semaphore // held while a job is added, or a finished one is removed
+	starting    runs.Semaphore // held by Start
+	beforeStart []*lockedJob   // the jobs that Start has found; guarded by starting
 
 	unalignedWarning sync.Once
 }
 
-// New implements Locker.NewScheduler.
-func New(config locker.Config, opts []gocron.SchedulerOption) (gocron.Scheduler, error) {
+// NewScheduler implements Locker.NewScheduler.
+func (g *Group) NewScheduler(opts []gocron.SchedulerOption) (gocron.Scheduler, error) {
 	traits, err := gocronx.ReadScheduler(opts)
 	if err == nil {
 		err = checkScheduler(traits)
@@ -54,24 +59,27 @@ func New(config locker.Config, opts []gocron.SchedulerOption) (gocron.Scheduler,
 	if err != nil {
 		return nil, err // gocron's own, which a program may compare with ==
 	}
-	claims := locker.NewClaims(config)
 	s := &lockedScheduler{
-		config:   config,
-		claims:   claims,
-		log:      claims.Log(),
+		group:    g,
+		config:   g.config,
+		log:      ticklog.NewForWrapper(g.config.Access.Logger),
 		traits:   traits,
 		table:    newLockedTable(),
 		turns:    newRunTurns(),
-		editing:  make(semaphore, 1),
-		starting: make(semaphore, 1),
+		editing:  make(runs.Semaphore, 1),
+		starting: make(runs.Semaphore, 1),
 	}
+	s.traits.JobOptions, s.repeat = gocronx.Unload[repeatOption](traits.JobOptions)
 	s.monitor = newLockedMonitor(s, traits.Monitor)
-	opts = append(traits.Options, gocron.WithSchedulerMonitor(s.monitor))
+	opts = append(traits.Options, gocron.WithSchedulerMonitor(s.monitor),
+		gocron.WithClock(gocronx.Punctual(traits.Clock)))
 	s.Scheduler, err = gocron.NewScheduler(opts...)
 	if err != nil {
 		return nil, err
 	}
-	claims.Start(s.table)
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.claims = locker.StartClaims(g.config, s.log, s.table, s.table)
+	g.add(s)
 	return s, nil
 }
 
@@ -86,6 +94,7 @@ func (s *lockedScheduler) NewJob(
 func (s *lockedScheduler) Update(
 	id uuid.UUID, when gocron.JobDefinition, task gocron.Task, opts ...gocron.JobOption,
 ) (gocron.Job, error) {
+	opts, repeat := gocronx.Unload[repeatOption](opts)
 	// gocron does not get the global options, because a job could not drop one of them.
 	opts = slices.Concat(s.traits.JobOptions, opts)
 	traits, err := s.traits.ReadJob(id, when, task, opts)
@@ -93,10 +102,15 @@ func (s *lockedScheduler) Update(
 		return nil, err
 	}
 	plan, err := planJob(s.traits, traits, opts)
-	if err != nil {
-		return nil, jobError(traits.Name, err)
+	if err == nil {
+		err = plan.applyRepeat(s.repeat, repeat)
 	}
-	j := newLockedJob(s, plan, task)
+	if err != nil {
+		return nil, s.refuse(traits.Name, err)
+	}
+	plan.hideTicks()
+	plan.sharesName = plan.hasSingleTime() && s.table.hasPendingNamesake(plan.Name, plan.ID)
+	j := newLockedJob(s, plan)
 	if j.isImmediate() {
 		j.requests.addStart() // gocron starts this run by itself
 	}
@@ -116,29 +130,14 @@ func (s *lockedScheduler) add(
 	if err != nil {
 		return nil, err
 	}
-	s.warnIfUnaligned(j)
+	j.warnOfPlan()
 	handle := &lockedHandle{Job: j.bound.Handle, job: j}
 	s.monitor.SchedulerMonitor.JobRegistered(handle)
 	if started {
-		j.runAtStart()
+		j.started()
 	}
 	j.removeIfFinished()
 	return handle, nil
-}
-
-// warnIfUnaligned warns of the scheduler's first long interval that is not aligned. A job with
-// limited runs is left out, because it is meant to count from NewJob.
-func (s *lockedScheduler) warnIfUnaligned(j *lockedJob) {
-	if j.unaligned < locker.LongInterval || j.LimitedRuns {
-		return
-	}
-	s.unalignedWarning.Do(func() {
-		s.config.Access.Logger.Warn("schedule: an interval that is not aligned can miss runs",
-			"job", safetext.Text(j.Name), "interval", j.unaligned,
-			"advice", "a restart of most nodes can cost a run, and so can a deploy unless all replicas"+
-				" have the same start time: for all such jobs, use a crontab without @every, or remove"+
-				" the start time and gocron.WithLimitConcurrentJobs")
-	})
 }
 
 // insert adds j to gocron and to the table. It reports whether the scheduler had been started by
@@ -146,17 +145,21 @@ func (s *lockedScheduler) warnIfUnaligned(j *lockedJob) {
 func (s *lockedScheduler) insert(
 	j *lockedJob, replaced uuid.UUID, when gocron.JobDefinition,
 ) (started bool, err error) {
-	s.editing.acquire()
-	defer s.editing.release()
+	s.editing.Acquire()
+	defer s.editing.Release()
 	if replaced == uuid.Nil && s.table.byID(j.ID) != nil {
 		replaced = j.ID // gocron's NewJob would replace that job too, but leave its timer running
 	}
 	if err := s.checkRoom(j, replaced); err != nil {
-		return false, jobError(j.Name, err)
+		return false, s.refuse(j.Name, err)
+	}
+	if old := s.table.byID(replaced); old != nil {
+		old.handBackWaitingTick()
 	}
 	defer close(j.added)
 	s.table.begin(j)
-	j.bound.Handle, err = gocronx.AddJob(s.Scheduler, replaced, when, j.task, j.gocronOptions())
+	j.bound.Handle, err = gocronx.AddJob(s.Scheduler, replaced, when, j.gocronTask(),
+		j.gocronOptions())
 	if err == nil && j.bound.Handle == nil { // gocron's Update has met a Shutdown
 		err = runs.ErrShutDown
 	}
@@ -180,13 +183,18 @@ func (s *lockedScheduler) checkRoom(j *lockedJob, replaced uuid.UUID) error {
 				" check the log for failures of Redis", gocron.ErrSchedulerBusy, maxImmediateJobs)
 		}
 	}
-	other := s.table.byName(j.Name)
-	if !j.hasTicks() || other == nil || other.ID == replaced || other.ID == j.ID {
+	if !j.hasTicks() {
+		return nil
+	}
+	isOther := func(rival *lockedJob) bool { return rival.ID != replaced && rival.ID != j.ID }
+	if !slices.ContainsFunc(s.table.rivals(j.key()), isOther) {
 		return nil
 	}
 	s.awaitGocron()
-	if s.table.byName(j.Name) == other && other.hasTicksLeft() {
-		return validate.Errorf("another job has this name: set unique names with gocron.WithName")
+	for _, rival := range s.table.rivals(j.key()) {
+		if isOther(rival) && rival.hasTicksLeft() {
+			return validate.Errorf("another job has this name: set unique names with gocron.WithName")
+		}
 	}
 	return nil
 }
@@ -197,8 +205,8 @@ func (s *lockedScheduler) awaitGocron() { _ = s.RemoveJob(uuid.Nil) }
 
 // removeFinished removes j, unless another job has replaced it.
 func (s *lockedScheduler) removeFinished(j *lockedJob) {
-	s.editing.acquire()
-	defer s.editing.release()
+	s.editing.Acquire()
+	defer s.editing.Release()
 	if s.table.byID(j.ID) == j {
 		_ = s.RemoveJob(j.ID) // fails only if the job is gone
 	}
@@ -219,38 +227,4 @@ func (s *lockedScheduler) handleOf(job gocron.Job) gocron.Job {
 		return &lockedHandle{Job: job, job: j}
 	}
 	return job // it has just been removed
-}
-
-// Start implements gocron.Scheduler. The runs at the start follow from SchedulerStarted.
-func (s *lockedScheduler) Start() {
-	s.starting.acquire()
-	defer s.starting.release()
-	s.awaitGocron() // just after StopJobs, gocron would take the scheduler for started
-	jobs := s.table.awaitingStart()
-	s.Scheduler.Start()
-	for _, j := range jobs { // gocron's Start removes a job that has no tick
-		if j.runsAtStart() && j.requests.isUnused() && s.table.byID(j.ID) == nil {
-			j.logNotStarted(byStart, errNoTicks)
-		}
-	}
-}
-
-// Shutdown implements gocron.Scheduler.
-func (s *lockedScheduler) Shutdown() error {
-	defer s.afterShutdown()
-	return s.Scheduler.Shutdown()
-}
-
-// ShutdownWithContext implements gocron.Scheduler.
-func (s *lockedScheduler) ShutdownWithContext(ctx context.Context) error {
-	defer s.afterShutdown()
-	return s.Scheduler.ShutdownWithContext(ctx)
-}
-
-// afterShutdown drops all jobs, and logs the immediate ones that have not run.
-func (s *lockedScheduler) afterShutdown() {
-	for _, j := range s.table.shutDown() {
-		j.removeIfFinished()
-	}
-	s.log.Flush()
 }

@@ -1,7 +1,6 @@
 package wrapper
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"sync"
@@ -13,18 +12,22 @@ import (
 
 // A lockedTable holds the jobs of a lockedScheduler, and knows whether it is running. gocron's own
 // list is too slow to read for each new job, and does not answer while the scheduler stops.
+//
+// A Scheduler's table knows jobs only by their unique names, and Bind can only copy gocron's list.
 type lockedTable struct {
 	mu        sync.Mutex // guards the fields below; never held while gocron is called
 	jobs      map[uuid.UUID]*lockedJob
-	names     map[string]*lockedJob // the newest job of each name that has ticks
-	immediate int                   // how many of the jobs are immediate
-	adding    *lockedJob            // between begin and commit, unless gocron has removed it again
+	names     map[string]*namesakes     // the jobs that have ticks
+	leftOut   map[locker.Key]locker.Job // see keepScanning
+	immediate int                       // how many of the jobs are immediate
+	adding    *lockedJob                // between begin and commit, unless gocron has removed it again
 	started   bool
 	closed    bool // the scheduler is shut down
 }
 
 func newLockedTable() *lockedTable {
-	return &lockedTable{jobs: make(map[uuid.UUID]*lockedJob), names: make(map[string]*lockedJob)}
+	return &lockedTable{jobs: make(map[uuid.UUID]*lockedJob), names: make(map[string]*namesakes),
+		leftOut: make(map[locker.Key]locker.Job)}
 }
 
 // begin announces the job that gocron is about to get, and may run or remove at once. Only one job
@@ -55,10 +58,7 @@ func (t *lockedTable) commit(j *lockedJob) (started bool) {
 		t.immediate++
 	}
 	if j.hasTicks() {
-		if finished := t.names[j.Name]; finished != nil {
-			go finished.retire() // its ticks are no longer scanned
-		}
-		t.names[j.Name] = j
+		t.addName(j)
 	}
 	return t.started
 }
@@ -71,6 +71,9 @@ func (t *lockedTable) remove(id uuid.UUID) {
 	if t.jobs[id] == nil && t.adding != nil && t.adding.ID == id {
 		t.adding = nil
 	}
+	if j := t.jobs[id]; j != nil {
+		j.task.jobRemoved()
+	}
 	t.delete(id)
 }
 
@@ -82,9 +85,8 @@ func (t *lockedTable) delete(id uuid.UUID) {
 	}
 	j.unwatchContext()
 	delete(t.jobs, id)
-	if t.names[j.Name] == j {
-		delete(t.names, j.Name)
-	}
+	j.removed.Store(true)
+	t.deleteName(j)
 	if j.isImmediate() {
 		t.immediate--
 	}
@@ -100,11 +102,10 @@ func (t *lockedTable) byID(id uuid.UUID) *lockedJob {
 	return t.jobs[id]
 }
 
-// byName returns the job whose ticks have the given name, or nil.
-func (t *lockedTable) byName(name string) *lockedJob {
+func (t *lockedTable) size() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.names[name]
+	return len(t.jobs)
 }
 
 // isFull reports whether there is no room for another immediate job.
@@ -163,25 +164,4 @@ func (t *lockedTable) isShutDown() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.closed
-}
-
-// ValidJobs implements locker.JobList.
-func (t *lockedTable) ValidJobs() (jobs map[string]locker.Job, alive bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	jobs = make(map[string]locker.Job, len(t.names))
-	for name, j := range t.names {
-		jobs[name] = j.bound
-	}
-	return jobs, !t.closed
-}
-
-// HasJob implements locker.JobList.
-func (t *lockedTable) HasJob(_ context.Context, name string) bool { return t.byName(name) != nil }
-
-// Retire implements locker.JobList.
-func (t *lockedTable) Retire(name string) {
-	if j := t.byName(name); j != nil && !j.hasTicksLeft() { // or it has just taken over the name
-		j.retire()
-	}
 }

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/go-co-op/gocron/v2"
+	"github.com/quorumlock/quorumlock/schedule/internal/runs"
 )
 
 // maxImmediateClaims is how many immediate jobs ask the nodes at a time. While Redis is down, each
@@ -16,7 +16,7 @@ const maxImmediateClaims = 100
 // Runs that wait for another one wait here, so that only the first of them asks the nodes. The run
 // lock keeps runs apart, so a run that must not wait can do without the turn.
 type runTurns struct {
-	claims semaphore // held while a waiting job asks the nodes
+	claims runs.Semaphore // held while a waiting job asks the nodes
 
 	mu     sync.Mutex // guards queues and their lengths
 	queues map[string]*turnQueue
@@ -24,64 +24,54 @@ type runTurns struct {
 
 // A turnQueue holds the jobs of one name.
 type turnQueue struct {
-	turn   semaphore
+	turn   runs.Semaphore
 	length int // includes the job that has the turn
 }
 
 func newRunTurns() *runTurns {
-	return &runTurns{claims: make(semaphore, maxImmediateClaims),
+	return &runTurns{claims: make(runs.Semaphore, maxImmediateClaims),
 		queues: make(map[string]*turnQueue)}
 }
 
-// await blocks until all earlier callers with this name have ended their turns, or until ctx ends.
-func (t *runTurns) await(ctx context.Context, name string) (end func(), err error) {
-	q := t.join(name)
-	if !q.turn.acquireUnless(ctx.Done()) {
-		t.leave(name)
-		return nil, ctx.Err()
-	}
-	return t.endOf(q, name), nil
+// A turn belongs to one call of Lock, which must end it whether or not it was taken.
+type turn struct {
+	turns *runTurns
+	name  string
+	queue *turnQueue
+	taken bool
 }
 
-// takeIfFree takes the turn if no caller has it. Otherwise end does nothing.
-func (t *runTurns) takeIfFree(name string) (end func()) {
-	q := t.join(name)
-	select {
-	case q.turn <- struct{}{}:
-		return t.endOf(q, name)
-	default:
-		t.leave(name)
-		return func() {}
-	}
+func (t *runTurns) newTurn(name string) *turn {
+	return &turn{turns: t, name: name, queue: t.join(name)}
 }
 
-// takeWithin is like takeIfFree, but first waits for the given time, or until ctx ends.
-func (t *runTurns) takeWithin(ctx context.Context, name string, wait time.Duration) (end func()) {
+// take blocks until all earlier callers with this name have ended their turns, or until ctx ends.
+func (t *turn) take(ctx context.Context) {
+	t.taken = t.taken || t.queue.turn.AcquireUnless(ctx.Done())
+}
+
+// takeWithin is like take, but waits for the given time at most.
+func (t *turn) takeWithin(ctx context.Context, wait time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	end, err := t.await(ctx, name)
-	if err != nil {
-		return t.takeIfFree(name)
-	}
-	return end
+	t.take(ctx)
 }
 
-// endOf returns the function that ends the turn of a name.
-func (t *runTurns) endOf(q *turnQueue, name string) func() {
-	return func() {
-		q.turn.release()
-		t.leave(name)
+// takeIfFree takes the turn if no other caller has it, and reports whether this one has it now.
+func (t *turn) takeIfFree() bool {
+	select {
+	case t.queue.turn <- struct{}{}:
+		t.taken = true
+	default:
 	}
+	return t.taken
 }
 
-// endTurnAfter returns the result of a claim, and calls endTurn once the claim has failed or its
-// run has ended.
-func endTurnAfter(lock gocron.Lock, err error, endTurn func()) (gocron.Lock, error) {
-	if err != nil {
-		endTurn()
-		return nil, err
+func (t *turn) end() {
+	if t.taken {
+		t.queue.turn.Release()
 	}
-	return afterUnlock(lock, endTurn), nil
+	t.turns.leave(t.name)
 }
 
 func (t *runTurns) join(name string) *turnQueue {
@@ -89,7 +79,7 @@ func (t *runTurns) join(name string) *turnQueue {
 	defer t.mu.Unlock()
 	q := t.queues[name]
 	if q == nil {
-		q = &turnQueue{turn: make(semaphore, 1)}
+		q = &turnQueue{turn: make(runs.Semaphore, 1)}
 		t.queues[name] = q
 	}
 	q.length++
@@ -103,27 +93,5 @@ func (t *runTurns) leave(name string) {
 	q.length--
 	if q.length == 0 {
 		delete(t.queues, name)
-	}
-}
-
-// A semaphore admits as many holders as its capacity, in the order of their arrival. Unlike a wait
-// for a mutex, a wait for it lets the time of testing/synctest advance.
-type semaphore chan struct{}
-
-func (s semaphore) acquire() { s <- struct{}{} }
-func (s semaphore) release() { <-s }
-
-// acquireUnless is like acquire, but returns false once done is closed.
-func (s semaphore) acquireUnless(done <-chan struct{}) bool {
-	select {
-	case <-done:
-		return false
-	default:
-	}
-	select {
-	case s <- struct{}{}:
-		return true
-	case <-done:
-		return false
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/internal/inspect"
 )
 
 // The actions, as they are named in the form field "do" and passed to the allow functions.
@@ -60,12 +60,18 @@ func Parse(job string, form url.Values) (Command, error) {
 	return c, nil
 }
 
+// A Skipper gives up owed ticks, like a schedule.Scheduler.
+type Skipper interface {
+	Skip(ctx context.Context, job string, through time.Time) error
+}
+
 // Execute does a command, blocking for at most 20 s. For run and rerun it returns the time
 // that names the run, for skip its argument, and for cancel the current time.
-func (c Command) Execute(ctx context.Context, s *schedule.Scheduler) (at time.Time, err error) {
+func (c Command) Execute(
+	ctx context.Context, inside *inspect.Scheduler, s Skipper,
+) (at time.Time, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	inside := sealed.Open(s)
 	client := inside.Client
 	var tick schedule.Tick
 	switch c.Action {
