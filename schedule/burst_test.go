@@ -3,7 +3,6 @@ package schedule
 import (
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -83,41 +82,6 @@ func TestBurstDoesNotStarveFrequentJob(t *testing.T) {
 			t.Errorf("%d of %d jobs of the burst ran", n, jobs)
 		}
 	})
-}
-
-func TestLeaderConfirmsABurstInFewRoundTrips(t *testing.T) {
-	t.Parallel()
-	for name, opts := range map[string][]ElectorOption{
-		"default": nil, "takeover": {WithTakeover(30 * time.Second)},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
-				const roundTrip = 30 * time.Millisecond
-				f := newFleet(t, 3)
-				for _, n := range f.nodes.Nodes() {
-					n.Delay(roundTrip)
-				}
-				leader := f.elector("a", 0, opts...)
-				time.Sleep(5 * time.Second)
-				began := time.Now()
-				var jobs sync.WaitGroup
-				for range 50 {
-					jobs.Go(func() {
-						ctx, cancel := context.WithCancel(t.Context()) // gocron has one for each job
-						defer cancel()
-						if err := leader.IsLeader(ctx); err != nil {
-							t.Error(err)
-						}
-					})
-				}
-				jobs.Wait()
-				if took := time.Since(began); took > 2*roundTrip {
-					t.Errorf("the burst took %v, want at most %v", took, 2*roundTrip)
-				}
-			})
-		})
-	}
 }
 
 // The first claims are quick. That must not make all later ones look as if they were queued.

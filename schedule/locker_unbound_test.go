@@ -122,31 +122,33 @@ func TestUnboundLockerWarnsOfReplicasThatFireApart(t *testing.T) {
 		"a DurationJob":          {gocron.DurationJob(time.Minute), 1},
 		"a crontab and a RunNow": {gocron.CronJob("* * * * *", false), 0},
 	} {
-		inElection(t, name, func(e *election) {
-			var logs [2]logBuffer
-			var job gocron.Job
-			for i := range logs {
-				logger := slog.New(slog.NewTextHandler(&logs[i], nil))
-				client, err := e.nodes.Client(redlock.Config{Logger: logger})
-				e.ok(err)
-				locker, err := NewLocker(client)
-				e.ok(err)
-				s, err := gocron.NewScheduler(gocron.WithDistributedLocker(locker))
-				e.ok(err)
-				job, err = s.NewJob(c.when, gocron.NewTask(func() {}), gocron.WithName("job"))
-				e.ok(err)
-				s.Start()
-				defer s.Shutdown()
-				time.Sleep(17 * time.Second)
-			}
-			time.Sleep(5 * time.Minute)
-			e.ok(job.RunNow())
-			time.Sleep(5 * time.Minute)
-			for i := range logs {
-				if got := logs[i].lines("Locker.NewScheduler"); len(got) != c.want {
-					e.Errorf("replica %d logged %q, want %d such warnings", i, got, c.want)
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				var logs [2]logBuffer
+				var job gocron.Job
+				for i := range logs {
+					logger := slog.New(slog.NewTextHandler(&logs[i], nil))
+					client, err := f.nodes.Client(redlock.Config{Logger: logger})
+					f.must(err)
+					locker, err := NewLocker(client)
+					f.must(err)
+					s, err := gocron.NewScheduler(gocron.WithDistributedLocker(locker))
+					f.must(err)
+					job, err = s.NewJob(c.when, gocron.NewTask(func() {}), gocron.WithName("job"))
+					f.must(err)
+					s.Start()
+					defer s.Shutdown()
+					time.Sleep(17 * time.Second)
 				}
-			}
+				time.Sleep(5 * time.Minute)
+				f.must(job.RunNow())
+				time.Sleep(5 * time.Minute)
+				for i := range logs {
+					if got := logs[i].lines("Locker.NewScheduler"); len(got) != c.want {
+						f.Errorf("replica %d logged %q, want %d such warnings", i, got, c.want)
+					}
+				}
+			})
 		})
 	}
 }

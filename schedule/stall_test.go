@@ -106,22 +106,3 @@ func TestUnboundLockerKeepsTheSpacingAfterALateStart(t *testing.T) {
 		}
 	})
 }
-
-func TestResignDoesNotWaitForAStall(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, 3)
-		e := f.elector("a", 0)
-		time.Sleep(time.Second)
-		for _, n := range f.nodes.Nodes() {
-			n.Cut()
-		}
-		go e.IsLeader(t.Context())
-		time.Sleep(time.Second)
-		began := time.Now()
-		_ = e.Resign(t.Context())
-		if took := time.Since(began); took > e.access.NodeTimeout {
-			t.Errorf("Resign took %v, want at most the NodeTimeout of the request in flight", took)
-		}
-	})
-}

@@ -198,9 +198,9 @@ func (l lateLocker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 
 // leaderStandby is a standby with an Elector. Another replica leads.
 func leaderStandby(f *fleet) standby {
-	f.elector("leader", 0)
+	f.elector("leader")
 	time.Sleep(time.Second)
-	e := f.elector("standby", 0)
+	e := f.elector("standby")
 	s := f.gocron(e.AsLocker())
 	s.scheduler.Start()
 	return s.standby

@@ -8,7 +8,7 @@ var electorMutants = []Mutant{
 		File:    "internal/script/confirm.lua",
 		Old:     "prior = math.max(mark, asked)",
 		New:     "prior = mark",
-		Package: "./schedule",
+		Package: "./schedule/internal/elector",
 		Run:     "^TestUnequalClocksRepeatNoTick$",
 	},
 	{
@@ -17,7 +17,7 @@ var electorMutants = []Mutant{
 		File:    "internal/script/confirm.lua",
 		Old:     "asked > mark + tonumber(ARGV[5])",
 		New:     "false",
-		Package: "./schedule",
+		Package: "./schedule/internal/elector",
 		Run:     "^TestFastClockDoesNotBlockLaterLeaders$",
 	},
 	{
@@ -26,7 +26,7 @@ var electorMutants = []Mutant{
 		File:    "schedule/internal/takeover/tracker.go",
 		Old:     "case oldest <= t.marks.lost:",
 		New:     "case oldest <= 0:",
-		Package: "./schedule",
+		Package: "./schedule/internal/elector",
 		Run:     "^TestTakeoverOfOneTick$",
 	},
 	{
@@ -44,7 +44,7 @@ var electorMutants = []Mutant{
 		File:    "schedule/internal/takeover/marks.go",
 		Old:     "return n.Asked",
 		New:     "return n.Mark",
-		Package: "./schedule",
+		Package: "./schedule/internal/elector",
 		Run:     "^TestTakeoverRepeatsNoTickOfAFastClock$",
 	},
 	{
@@ -62,16 +62,16 @@ var electorMutants = []Mutant{
 		File:    "schedule/internal/takeover/call.go",
 		Old:     "latest: max(asked.Wall, fired)",
 		New:     "latest: asked.Wall",
-		Package: "./schedule",
+		Package: "./schedule/internal/elector",
 		Run:     "^TestTakeoverAddsNoRun$",
 	},
 	{
 		Name:    "a takeover trusts a locker's call",
 		Rule:    "a tick may have waited behind a job that bypasses the locker",
-		File:    "schedule/elector_tick.go",
+		File:    "schedule/internal/elector/tick.go",
 		Old:     `e.waits != nil && job == ""`,
 		New:     "e.waits != nil",
-		Package: "./schedule",
+		Package: "./schedule/internal/elector",
 		Run:     "^TestTakeoverAddsNoRun$",
 	},
 	{
@@ -95,7 +95,7 @@ var electorMutants = []Mutant{
 	{
 		Name:    "the leader does not ask the nodes",
 		Rule:    "IsLeader asks a majority of the nodes at each tick",
-		File:    "schedule/elector_tick.go",
+		File:    "schedule/internal/elector/tick.go",
 		Old:     "case got.Verdict == vote.HoldKept && lock.Remaining() > 0:",
 		New:     "case got.Verdict == vote.HoldKept || lock.Remaining() > 0:",
 		Package: "./schedule/internal/ticksim",

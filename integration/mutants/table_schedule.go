@@ -129,7 +129,7 @@ var scheduleMutants = []Mutant{
 		File:    "internal/script/confirm.lua",
 		Old:     "'prior', prior)",
 		New:     "'prior', '0')",
-		Package: "./schedule",
+		Package: "./schedule/internal/elector",
 		Run:     "^TestTickAroundAHandOverIsNotFiredTwice$",
 	},
 	{

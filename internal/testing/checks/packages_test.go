@@ -21,6 +21,7 @@ var layers = []string{
 	"schedule",
 	"schedule/internal/wrapper",
 	"schedule/internal/locker",
+	"schedule/internal/elector",
 	"schedule/internal/inspect",
 	"schedule/internal/statuscache",
 	"schedule/internal/timeline",
@@ -88,6 +89,7 @@ var testPackages = []string{
 	"internal/testing/seeded",
 	"internal/testing/ticktest",
 	"redlock/internal/sim",
+	"schedule/internal/fleettest",
 	"schedule/internal/ticksim",
 }
 

@@ -1,122 +1,16 @@
-package schedule
+package elector_test
 
 import (
 	"context"
 	"errors"
-	"log/slog"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
 )
-
-// An election is a gocron program with one job, on three nodes. Its replicas share a log.
-type election struct {
-	*fleet
-	opts    []ElectorOption
-	config  redlock.Config
-	when    func() gocron.JobDefinition
-	jobOpts []gocron.JobOption
-	slots   gocron.LimitMode // of a limit of one job at a time, if set
-	locker  bool             // use AsLocker
-	setup   time.Duration    // between NewElector and gocron's start
-	log     logBuffer
-	runs    atomic.Int32
-}
-
-// inElection runs a subtest in a bubble. The job is due every minute, with WithTakeover.
-func inElection(t *testing.T, name string, test func(*election)) {
-	t.Run(name, func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			e := &election{fleet: newFleet(t, 3), opts: []ElectorOption{WithTakeover(30 * time.Second)}}
-			e.config.Logger = slog.New(slog.NewTextHandler(&e.log, nil))
-			e.crontab("0 * * * * *")
-			test(e)
-		})
-	})
-}
-
-func (e *election) crontab(text string) {
-	e.when = func() gocron.JobDefinition { return gocron.CronJob(text, true) }
-}
-
-func (e *election) ok(err error) {
-	if e.Helper(); err != nil {
-		e.Fatal(err)
-	}
-}
-
-// A contender is one replica of an election.
-type contender struct {
-	*Elector
-	gocron.Scheduler
-	client *redlock.Client
-}
-
-// join starts a replica, and waits a second.
-func (e *election) join() (c contender) {
-	var err error
-	c.client, err = e.nodes.Client(e.config)
-	e.ok(err)
-	c.Elector, err = NewElector(c.client, "cron", e.opts...)
-	e.ok(err)
-	opts := []gocron.SchedulerOption{gocron.WithDistributedElector(c.Elector)}
-	if e.locker {
-		opts[0] = gocron.WithDistributedLocker(c.AsLocker())
-	}
-	if e.slots != 0 {
-		opts = append(opts, gocron.WithLimitConcurrentJobs(1, e.slots))
-	}
-	c.Scheduler, err = gocron.NewScheduler(opts...)
-	e.ok(err)
-	_, err = c.NewJob(e.when(), gocron.NewTask(func() { e.runs.Add(1) }), e.jobOpts...)
-	e.ok(err)
-	time.Sleep(e.setup)
-	c.Start()
-	e.Cleanup(func() { e.ok(errors.Join(c.Shutdown(), c.Close())) })
-	time.Sleep(time.Second)
-	return c
-}
-
-// addOnce adds a job with one tick, and waits a second.
-func (e *election) addOnce(c contender, at gocron.OneTimeJobStartAtOption) gocron.Job {
-	job, err := c.NewJob(gocron.OneTimeJob(at), gocron.NewTask(func() { e.runs.Add(1) }))
-	e.ok(err)
-	time.Sleep(time.Second)
-	return job
-}
-
-func (e *election) cut(c contender) {
-	for _, n := range e.nodes.Nodes() {
-		n.Cut(c.client)
-	}
-}
-
-func (e *election) wipe(down time.Duration) {
-	for _, n := range e.nodes.Nodes() {
-		n.Stop()
-	}
-	time.Sleep(down)
-	for _, n := range e.nodes.Nodes() {
-		n.StartEmpty()
-	}
-}
-
-// want checks the number of runs, and that the log has the text. An empty text means no warning.
-func (e *election) want(runs int32, text string) {
-	e.Helper()
-	logged := len(e.log.lines(text)) > 0
-	if text == "" {
-		logged = len(e.log.lines("level=WARN")) == 0
-	}
-	if got := e.runs.Load(); got != runs || !logged {
-		e.Errorf("%d runs, want %d and the warning %q; log: %q", got, runs, text, e.log.lines(""))
-	}
-}
 
 func TestTakeoverOfOneTick(t *testing.T) {
 	t.Parallel()
@@ -277,12 +171,13 @@ func TestTakeoverBesideADurationJob(t *testing.T) {
 		slots           gocron.LimitMode
 	}{
 		"with a guard below its interval": {200 * time.Millisecond, 100 * time.Millisecond, 0},
-		"with the default guard":          {200 * time.Millisecond, DefaultGuard, 0},
-		"with one slot and a queue":       {time.Minute, DefaultGuard, gocron.LimitModeWait},
-		"with one slot and no queue":      {time.Minute, DefaultGuard, gocron.LimitModeReschedule},
+		"with the default guard":          {200 * time.Millisecond, schedule.DefaultGuard, 0},
+		"with one slot and a queue":       {time.Minute, schedule.DefaultGuard, gocron.LimitModeWait},
+		"with one slot and no queue": {time.Minute, schedule.DefaultGuard,
+			gocron.LimitModeReschedule},
 	} {
 		inElection(t, name, func(e *election) {
-			e.opts, e.slots = append(e.opts, WithGuard(c.guard)), c.slots
+			e.opts, e.slots = append(e.opts, schedule.WithGuard(c.guard)), c.slots
 			both := []contender{e.join(), e.join()}
 			for _, r := range both { // the standby's ticks are 27 s before the crontab's
 				time.Sleep(15330 * time.Millisecond)
@@ -377,7 +272,7 @@ func TestAnElectorsStart(t *testing.T) {
 			e.join()
 			e.sleepUntil(time.Minute)
 			e.want(3+int32(options), "")
-			if got := e.log.lines("level="); len(got) != 2 || len(e.log.lines("then=")) != 1 {
+			if got := e.log.Lines("level="); len(got) != 2 || len(e.log.Lines("then=")) != 1 {
 				e.Errorf("logged %q, want when jobs begin, and then the leader", got)
 			}
 		})
@@ -512,12 +407,12 @@ func TestACloseNearTheExpectedExpiryCausesNoWarning(t *testing.T) {
 	t.Parallel()
 	for early := -time.Millisecond; early <= 5*time.Millisecond; early += 2 * time.Millisecond {
 		inElection(t, early.String(), func(e *election) {
-			e.opts = []ElectorOption{WithLeaseTTL(600 * time.Millisecond)} // below the standby's pause
+			e.opts = options{schedule.WithLeaseTTL(600 * time.Millisecond)} // below the standby's pause
 			leader := e.join()
 			time.Sleep(50 * time.Millisecond) // between two renewals
 			client, err := e.nodes.Client(e.config)
 			e.ok(err)
-			standby, err := NewElector(client, "cron", e.opts...)
+			standby, err := schedule.NewElector(client, "cron", e.opts...)
 			e.ok(err)
 			defer standby.Close()
 			seen, err := standby.Leader(e.Context())

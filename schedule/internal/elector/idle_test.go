@@ -1,4 +1,4 @@
-package schedule
+package elector_test
 
 import (
 	"context"
@@ -13,15 +13,6 @@ import (
 
 const idleWarning = "the leader's scheduler has started no job"
 
-// inEachElection runs a subtest with and without WithTakeover.
-func inEachElection(t *testing.T, name string, test func(*election)) {
-	inElection(t, name+", with takeover", test)
-	inElection(t, name, func(e *election) {
-		e.opts = nil
-		test(e)
-	})
-}
-
 func (e *election) interval(d time.Duration) {
 	e.when = func() gocron.JobDefinition { return gocron.DurationJob(d) }
 }
@@ -35,8 +26,8 @@ func (e *election) addJob(c contender, when gocron.JobDefinition) {
 // wantIdleWarnings checks that the log has n warnings of an idle leader, and no other warning.
 func (e *election) wantIdleWarnings(n int) {
 	e.Helper()
-	all := e.log.lines("level=WARN")
-	if len(all) != n || len(e.log.lines(idleWarning)) != n {
+	all := e.log.Lines("level=WARN")
+	if len(all) != n || len(e.log.Lines(idleWarning)) != n {
 		e.Errorf("got %q, want %d warnings of an idle leader", all, n)
 	}
 }
@@ -118,7 +109,7 @@ func TestTheWarningOfAnIdleLeaderIsTrueOfHealthyPrograms(t *testing.T) {
 			e.sleepUntil(13 * time.Minute)
 			e.wantIdleWarnings(1)
 			e.want(0, c.cause)
-			if got := e.log.lines("may not have run"); len(got) > 0 {
+			if got := e.log.Lines("may not have run"); len(got) > 0 {
 				e.Errorf("got %q, want no doubt about a tick, because none was lost", got)
 			}
 		})

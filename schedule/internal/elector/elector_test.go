@@ -1,4 +1,4 @@
-package schedule
+package elector_test
 
 import (
 	"context"
@@ -15,21 +15,13 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/internal/elector"
+	"github.com/quorumlock/quorumlock/schedule/internal/fleettest"
 )
 
-// elector returns an elector whose wall clock is ahead by the given duration.
-func (f *fleet) elector(name string, ahead time.Duration, opts ...ElectorOption) *Elector {
-	f.Helper()
-	e, err := NewElector(f.client(name, ahead), "cron", opts...)
-	if err != nil {
-		f.Fatal(err)
-	}
-	f.Cleanup(func() { _ = e.Close() })
-	return e
-}
-
 // leaders calls IsLeader on each elector in turn and returns the identities of the leaders.
-func leaders(ctx context.Context, all ...*Elector) (names []string) {
+func leaders(ctx context.Context, all ...candidate) (names []string) {
 	for _, e := range all {
 		if e.IsLeader(ctx) == nil {
 			names = append(names, e.access.Identity)
@@ -48,7 +40,7 @@ func TestLeaderIsElectedBeforeFirstCall(t *testing.T) {
 		if len(got) != 1 {
 			t.Fatalf("leaders: %v, want one", got)
 		}
-		for _, e := range []*Elector{a, b, c} {
+		for _, e := range []candidate{a, b, c} {
 			leader, err := e.Leader(t.Context())
 			if err != nil || leader.Identity != got[0] || leader.Token == 0 || leader.Remaining <= 0 ||
 				leader.Self != (e.access.Identity == got[0]) {
@@ -84,9 +76,9 @@ func TestStandbyErrorNamesLeader(t *testing.T) {
 }
 
 // stepDowns lists the ways in which a leader can give up its lease.
-var stepDowns = map[string]func(context.Context, *Elector) error{
-	"Resign": func(ctx context.Context, e *Elector) error { return e.Resign(ctx) },
-	"Close":  func(_ context.Context, e *Elector) error { return e.Close() },
+var stepDowns = map[string]func(context.Context, candidate) error{
+	"Resign": func(ctx context.Context, e candidate) error { return e.Resign(ctx) },
+	"Close":  func(_ context.Context, e candidate) error { return e.Close() },
 }
 
 func TestResignAndCloseHandOverInMilliseconds(t *testing.T) {
@@ -100,7 +92,7 @@ func TestResignAndCloseHandOverInMilliseconds(t *testing.T) {
 				var led time.Time
 				a := f.elector("a", 0)
 				time.Sleep(time.Second)
-				b := f.elector("b", 0, WithOnChange(func(leading bool) {
+				b := f.elector("b", 0, schedule.WithOnChange(func(leading bool) {
 					mu.Lock()
 					defer mu.Unlock()
 					if leading {
@@ -217,7 +209,7 @@ func TestPartitionedLeaderStepsDownFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 5)
 		client := f.client("a", 0)
-		a, err := NewElector(client, "cron", WithOnChange(func(leading bool) {
+		a, err := schedule.NewElector(client, "cron", schedule.WithOnChange(func(leading bool) {
 			if !leading {
 				time.Sleep(30 * time.Second)
 			}
@@ -239,11 +231,11 @@ func TestPartitionedLeaderStepsDownFirst(t *testing.T) {
 		steppedDown := time.Time{}
 		for range 3000 {
 			time.Sleep(10 * time.Millisecond)
-			if term, err := a.beginCheck(); err == nil {
-				term.checks.Done()
-			} else if steppedDown.IsZero() {
+			term, cancel := a.Term(t.Context())
+			if term.Err() != nil && steppedDown.IsZero() {
 				steppedDown = time.Now()
 			}
+			cancel()
 			if leaders(t.Context(), b) != nil {
 				break
 			}
@@ -267,7 +259,8 @@ func TestTickAroundAHandOverIsNotFiredTwice(t *testing.T) {
 		f := newFleet(t, 5)
 		a := f.elector("a", 0)
 		time.Sleep(time.Second)
-		b := f.elector("b", 0)
+		b := startInner(f.client("b", 0), nil)
+		defer b.Close()
 		time.Sleep(time.Second)
 		if err := a.IsLeader(t.Context()); err != nil { // a fires the tick
 			t.Fatal(err)
@@ -277,21 +270,21 @@ func TestTickAroundAHandOverIsNotFiredTwice(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(100 * time.Millisecond) // b leads, and its timer for the same tick is late
-		err := b.IsLeader(t.Context())
+		err := b.MayRun(t.Context(), "")
 		if !errors.Is(err, redlock.ErrHeld) {
 			t.Errorf("%v after the old leader's tick: %v, want ErrHeld",
 				time.Since(fired), err)
 		}
-		time.Sleep(DefaultGuard)
-		if err := b.IsLeader(t.Context()); err != nil {
+		time.Sleep(schedule.DefaultGuard)
+		if err := b.MayRun(t.Context(), ""); err != nil {
 			t.Errorf("past the guard: %v", err)
 		}
-		if err := b.IsLeader(t.Context()); err != nil {
+		if err := b.MayRun(t.Context(), ""); err != nil {
 			t.Errorf("a second job of the same tick: %v", err)
 		}
 		// After a stall, the request for the first tick can arrive last.
-		asked := b.access.Clock.Now().Add(-time.Since(fired))
-		if err := b.confirm(t.Context(), nil, asked.Time()); !errors.Is(err, errWithinGuard) {
+		err = elector.Confirm(b, t.Context(), nil, fired)
+		if !errors.Is(err, elector.ErrWithinGuard) {
 			t.Errorf("the old leader's tick after a later one: %v, want a refusal", err)
 		}
 	})
@@ -359,11 +352,11 @@ func TestAFastClockCostsTheNextLeaderTicksWithAWarning(t *testing.T) {
 // dkron-io/dkron issue 1210.
 func TestGocronFiresEachTickOnce(t *testing.T) {
 	t.Parallel()
-	hooks := map[string]func(*Elector) gocron.SchedulerOption{
-		"WithDistributedElector": func(e *Elector) gocron.SchedulerOption {
+	hooks := map[string]func(candidate) gocron.SchedulerOption{
+		"WithDistributedElector": func(e candidate) gocron.SchedulerOption {
 			return gocron.WithDistributedElector(e)
 		},
-		"AsLocker": func(e *Elector) gocron.SchedulerOption {
+		"AsLocker": func(e candidate) gocron.SchedulerOption {
 			return gocron.WithDistributedLocker(e.AsLocker())
 		},
 	}
@@ -372,7 +365,7 @@ func TestGocronFiresEachTickOnce(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				f := newFleet(t, 5)
-				var electors []*Elector
+				var electors []candidate
 				var schedulers []gocron.Scheduler
 				for i := range 3 {
 					e := f.elector(fmt.Sprint("web-", i), 0)
@@ -431,20 +424,20 @@ func TestNewElectorValidation(t *testing.T) {
 		for name, c := range map[string]struct {
 			client   *redlock.Client
 			name     string
-			opts     []ElectorOption
+			opts     options
 			wantText string
 		}{
 			"no client":    {nil, "n", nil, "client"},
 			"no name":      {c, "", nil, "name"},
 			"a long name":  {c, strings.Repeat("n", 1025), nil, "1025 bytes"},
-			"a long lease": {c, "n", []ElectorOption{WithLeaseTTL(time.Hour)}, "MaxTTL"},
-			"no validity":  {c, "n", []ElectorOption{WithLeaseTTL(time.Millisecond)}, "validity"},
-			"no option":    {c, "n", []ElectorOption{nil}, "ElectorOption is nil"},
-			"no limit":     {c, "n", []ElectorOption{WithTakeover(0)}, "WithTakeover"},
-			"no unit":      {c, "n", []ElectorOption{WithTakeover(30)}, "WithTakeover(30ns)"},
-			"no guard":     {c, "n", []ElectorOption{WithGuard(0)}, "WithGuard"},
+			"a long lease": {c, "n", options{schedule.WithLeaseTTL(time.Hour)}, "MaxTTL"},
+			"no validity":  {c, "n", options{schedule.WithLeaseTTL(time.Millisecond)}, "validity"},
+			"no option":    {c, "n", options{nil}, "ElectorOption is nil"},
+			"no limit":     {c, "n", options{schedule.WithTakeover(0)}, "WithTakeover"},
+			"no unit":      {c, "n", options{schedule.WithTakeover(30)}, "WithTakeover(30ns)"},
+			"no guard":     {c, "n", options{schedule.WithGuard(0)}, "WithGuard"},
 		} {
-			e, err := NewElector(c.client, c.name, c.opts...)
+			e, err := schedule.NewElector(c.client, c.name, c.opts...)
 			if e != nil || !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), c.wantText) {
 				t.Errorf("%s: %v, want ErrInvalid with %q", name, err, c.wantText)
 			}
@@ -465,28 +458,25 @@ func TestClosedClientEndsTheCampaign(t *testing.T) {
 		c := f.client("a", 0)
 		var mu sync.Mutex
 		var reported []bool
-		e, err := NewElector(c, "cron", WithOnChange(func(leading bool) {
+		e := startInner(c, func(leading bool) {
 			mu.Lock()
 			defer mu.Unlock()
 			reported = append(reported, leading)
-		}))
-		if err != nil {
-			t.Fatal(err)
-		}
+		})
 		time.Sleep(time.Second)
 		if err := c.Close(); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
 		select {
-		case <-e.stopped:
+		case <-e.Stopped():
 		default:
 			t.Error("the campaign is still running")
 		}
-		err = e.IsLeader(t.Context())
-		wantIs(t, err, []error{redlock.ErrClosed}, redlock.ErrNoQuorum, redlock.ErrHeld)
+		err := e.MayRun(t.Context(), "")
+		fleettest.WantIs(t, err, []error{redlock.ErrClosed}, redlock.ErrNoQuorum, redlock.ErrHeld)
 		_, err = e.Leader(t.Context())
-		wantIs(t, err, []error{redlock.ErrClosed}, redlock.ErrNoQuorum, redlock.ErrNotHeld)
+		fleettest.WantIs(t, err, []error{redlock.ErrClosed}, redlock.ErrNoQuorum, redlock.ErrNotHeld)
 		mu.Lock()
 		defer mu.Unlock()
 		if fmt.Sprint(reported) != "[true false]" {
@@ -501,16 +491,16 @@ func TestElectorWarnsOfTicksThatMayBeLost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
-		var all []*Elector
-		var logs []*logBuffer
-		for _, name := range names(2) {
-			log := new(logBuffer)
+		var all []*schedule.Elector
+		var logs []*fleettest.Log
+		for _, name := range []string{"a", "b"} {
+			log := new(fleettest.Log)
 			c, err := f.nodes.Client(redlock.Config{Identity: name,
 				Logger: slog.New(slog.NewTextHandler(log, nil))})
 			if err != nil {
 				t.Fatal(err)
 			}
-			e, err := NewElector(c, "cron")
+			e, err := schedule.NewElector(c, "cron")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -522,15 +512,15 @@ func TestElectorWarnsOfTicksThatMayBeLost(t *testing.T) {
 		if _, err := a.Lock(t.Context(), "report"); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := b.Lock(t.Context(), "report"); err == nil || len(logs[1].lines("not run")) > 0 {
-			t.Errorf("a standby got %v and logged %q", err, logs[1].lines(""))
+		if _, err := b.Lock(t.Context(), "report"); err == nil || len(logs[1].Lines("not run")) > 0 {
+			t.Errorf("a standby got %v and logged %q", err, logs[1].Lines(""))
 		}
 		if err := all[0].Resign(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(100 * time.Millisecond)
 		_, _ = b.Lock(t.Context(), "report")
-		if got := logs[1].lines("not run"); len(got) != 1 || !strings.Contains(got[0], "job=report") ||
+		if got := logs[1].Lines("not run"); len(got) != 1 || !strings.Contains(got[0], "job=report") ||
 			!strings.Contains(got[0], "may have run this tick") {
 			t.Errorf("a new leader logged %q, want the tick that it did not run", got)
 		}
@@ -542,7 +532,7 @@ func TestElectorWarnsOfTicksThatMayBeLost(t *testing.T) {
 			_ = all[0].IsLeader(t.Context()) // as gocron does for WithDistributedElector
 		}
 		time.Sleep(time.Minute)
-		if got := logs[0].lines("not run"); len(got) != 2 || !strings.Contains(got[0], "no quorum") {
+		if got := logs[0].Lines("not run"); len(got) != 2 || !strings.Contains(got[0], "no quorum") {
 			t.Errorf("without nodes it logged %q, want the first tick and then a summary", got)
 		}
 	})
@@ -552,16 +542,16 @@ func TestNewLeaderLogsTheTakeoverAndNoOldOutage(t *testing.T) {
 	t.Parallel()
 	for _, crash := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			f, log := newFleet(t, 3), new(logBuffer)
+			f, log := newFleet(t, 3), new(fleettest.Log)
 			first := f.client("a", 0)
-			a, _ := NewElector(first, "cron")
+			a, _ := schedule.NewElector(first, "cron")
 			defer a.Close()
 			time.Sleep(time.Second)
 			second, _ := f.nodes.Client(redlock.Config{Logger: slog.New(slog.NewTextHandler(log, nil))})
 			for _, n := range f.nodes.Nodes() {
 				n.Cut(second)
 			}
-			b, _ := NewElector(second, "cron")
+			b, _ := schedule.NewElector(second, "cron")
 			defer b.Close()
 			tick := func(n int) {
 				for range n {
@@ -574,7 +564,7 @@ func TestNewLeaderLogsTheTakeoverAndNoOldOutage(t *testing.T) {
 				n.Heal(second)
 			}
 			tick(100)
-			before, want := len(log.lines("schedule:")), "stepped down"
+			before, want := len(log.Lines("schedule:")), "stepped down"
 			if crash {
 				want = "gap=10"
 				for _, n := range f.nodes.Nodes() {
@@ -583,10 +573,64 @@ func TestNewLeaderLogsTheTakeoverAndNoOldOutage(t *testing.T) {
 			}
 			_ = a.Close()
 			tick(15)
-			if got := log.lines("schedule:")[before:]; len(got) != 1 ||
+			if got := log.Lines("schedule:")[before:]; len(got) != 1 ||
 				!strings.Contains(got[0], "previous=a") || !strings.Contains(got[0], want) {
 				t.Errorf("logged %q, want only the takeover, with %q", got, want)
 			}
 		})
 	}
+}
+
+func TestLeaderConfirmsABurstInFewRoundTrips(t *testing.T) {
+	t.Parallel()
+	for name, opts := range map[string]options{
+		"default": nil, "takeover": {schedule.WithTakeover(30 * time.Second)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				const roundTrip = 30 * time.Millisecond
+				f := newFleet(t, 3)
+				for _, n := range f.nodes.Nodes() {
+					n.Delay(roundTrip)
+				}
+				leader := f.elector("a", 0, opts...)
+				time.Sleep(5 * time.Second)
+				began := time.Now()
+				var jobs sync.WaitGroup
+				for range 50 {
+					jobs.Go(func() {
+						ctx, cancel := context.WithCancel(t.Context()) // gocron has one for each job
+						defer cancel()
+						if err := leader.IsLeader(ctx); err != nil {
+							t.Error(err)
+						}
+					})
+				}
+				jobs.Wait()
+				if took := time.Since(began); took > 2*roundTrip {
+					t.Errorf("the burst took %v, want at most %v", took, 2*roundTrip)
+				}
+			})
+		})
+	}
+}
+
+func TestResignDoesNotWaitForAStall(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		e := f.elector("a", 0)
+		time.Sleep(time.Second)
+		for _, n := range f.nodes.Nodes() {
+			n.Cut()
+		}
+		go e.IsLeader(t.Context())
+		time.Sleep(time.Second)
+		began := time.Now()
+		_ = e.Resign(t.Context())
+		if took := time.Since(began); took > e.access.NodeTimeout {
+			t.Errorf("Resign took %v, want at most the NodeTimeout of the request in flight", took)
+		}
+	})
 }

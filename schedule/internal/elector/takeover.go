@@ -1,4 +1,4 @@
-package schedule
+package elector
 
 import (
 	"cmp"
@@ -14,38 +14,6 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/takeover"
 )
-
-// WithTakeover lets a crontab's tick start up to limit late, if it is due while no leader can run
-// it. On a standby, IsLeader then waits until the leader has started a job, which usually takes
-// milliseconds. It returns nil if this replica becomes the leader first, and can prove that no
-// other replica has started anything since the tick was due. Only calls in the first 250 ms of a
-// second wait, because crontabs and times of day are due on whole seconds.
-//
-// limit must be at least 1 ms. To cover a crash, it must exceed WithLeaseTTL. 30 s suits the
-// defaults. Use the option on all replicas, with one gocron scheduler for each Elector. It has no
-// effect through AsLocker. These ticks are not taken over:
-//
-//   - A tick that the failed leader may have started, because it has started any job since then.
-//     That includes the ticks in its queue under LimitModeWait, which even a clean deploy loses.
-//   - A OneTimeJob that is due later in a second. Truncate its time, or use Locker.NewScheduler.
-//   - A tick that is due while Redis restarts, unless Redis is back before the lease expires, and
-//     limit exceeds the downtime plus Config.MaxTTL.
-//   - On a server that may evict keys, the first tick of all, and a tick a month after the last.
-//
-// While a call waits, gocron drops the job's further ticks, or queues them under LimitModeWait. The
-// call also occupies a slot of WithLimitConcurrentJobs, so the same can happen to other jobs.
-//
-// WithStartImmediately, and a DurationJob without a common start time, are due at another time on
-// each replica. The option does not save the run that a deploy costs such a job; see Elector. If
-// the time happens to be early in a second, the call waits, and a change of leader can add a run.
-//
-// If Update ends a wait, gocron may skip the job's next tick on that replica, in silence. With a
-// healthy leader, only a DurationJob or WithStartImmediately waits long enough to make that likely.
-// Avoid Update while a singleton has ticks queued: if the leader changes twice, one of them can run
-// twice.
-func WithTakeover(limit time.Duration) ElectorOption {
-	return func(e *Elector) { e.waits = &tickWaits{elector: e, limit: limit} }
-}
 
 const (
 	// confirmRetryDelay is the pause of a leader whose nodes have not confirmed a tick.

@@ -1,0 +1,91 @@
+// Package fleettest answers one question: what do the tests of all three schedulers share?
+//
+// It does not import package schedule, so that the tests inside that package can use it too.
+package fleettest
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+)
+
+// Nodes starts nodes in memory, which answer after a millisecond.
+func Nodes(t *testing.T, count int) *redlocktest.Quorum {
+	t.Helper()
+	nodes := redlocktest.Start(t, count)
+	for _, n := range nodes.Nodes() {
+		n.Delay(time.Millisecond)
+	}
+	return nodes
+}
+
+// Client returns a client whose wall clock is ahead by the given duration.
+func Client(
+	t *testing.T, nodes *redlocktest.Quorum, name string, ahead time.Duration,
+) *redlock.Client {
+	t.Helper()
+	c, err := nodes.Client(redlock.Config{Identity: name})
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodes.StepClock(c, ahead)
+	return c
+}
+
+// WantIs checks that err matches every error in matches and none in not, and that it wraps a
+// RoundError.
+func WantIs(t *testing.T, err error, matches []error, not ...error) {
+	t.Helper()
+	for _, target := range matches {
+		if !errors.Is(err, target) {
+			t.Errorf("got %v, want an error that matches %q", err, target)
+		}
+	}
+	for _, target := range not {
+		if errors.Is(err, target) {
+			t.Errorf("got %v, want an error that does not match %q", err, target)
+		}
+	}
+	if err != nil {
+		var round *redlock.RoundError
+		if !errors.As(err, &round) {
+			t.Errorf("got %v, want a RoundError inside", err)
+		}
+	}
+}
+
+// A Log collects log output. It is safe for concurrent use.
+type Log struct {
+	mu   sync.Mutex // guards text
+	text bytes.Buffer
+}
+
+func (l *Log) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (l *Log) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
+// Lines returns the lines that contain the given text, oldest first.
+func (l *Log) Lines(with string) (found []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for line := range strings.Lines(l.text.String()) {
+		if strings.Contains(line, with) {
+			found = append(found, strings.TrimSpace(line))
+		}
+	}
+	return found
+}
