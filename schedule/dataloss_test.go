@@ -13,7 +13,7 @@ import (
 // startRunWithout starts a run whose tick record is on all nodes except the given one.
 func (f *attemptFixture) startRunWithout(node int) *attempt {
 	f.join(1, everyMinute())
-	f.untilMinute(0.9)
+	f.sleepUntil(54 * time.Second)
 	f.nodes.Node(node).Cut()
 	a := f.next(1, time.Minute)
 	time.Sleep(5 * second)

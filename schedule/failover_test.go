@@ -68,16 +68,30 @@ func withScheduler(opts ...JobOption) func(*pair, *redlock.Client) {
 	}
 }
 
-func withBoundLocker(p *pair, c *redlock.Client) { p.Cleanup(p.bound(c, everyMinute()).stop) }
+// recordingTask returns a task of gocron that records the minute of its run.
+func (p *pair) recordingTask() gocron.Task {
+	return gocron.NewTask(func() {
+		p.record.Begin(ticktest.Run{Job: "job", At: time.Now().Truncate(time.Minute)})()
+	})
+}
+
+func withBoundLocker(p *pair, c *redlock.Client) {
+	l, err := NewLocker(c, WithMissed(p.missed.add))
+	p.must(err)
+	s, err := gocron.NewScheduler(gocron.WithDistributedLocker(l))
+	p.must(err)
+	_, err = s.NewJob(everyMinute(), p.recordingTask(), gocron.WithName("job"))
+	p.must(errors.Join(err, l.Bind(s)))
+	s.Start()
+	p.Cleanup(func() { p.must(s.Shutdown()) })
+}
 
 func withElector(p *pair, c *redlock.Client) {
 	elector, err := NewElector(c, "cron", WithTakeover(30*time.Second))
 	p.must(err)
 	s, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
 	p.must(err)
-	_, err = s.NewJob(everyMinute(), gocron.NewTask(func() {
-		p.record.Begin(ticktest.Run{Job: "job", At: time.Now().Truncate(time.Minute)})()
-	}))
+	_, err = s.NewJob(everyMinute(), p.recordingTask())
 	p.must(err)
 	s.Start()
 	p.Cleanup(func() { p.must(errors.Join(elector.Close(), s.Shutdown())) })

@@ -84,7 +84,7 @@ var scheduleMutants = []Mutant{
 		File:    "schedule/internal/locker/binding.go",
 		Old:     "maxJobListAge = 50 * time.Millisecond",
 		New:     "maxJobListAge = time.Hour",
-		Package: "./schedule",
+		Package: "./schedule/internal/locker",
 		Run:     "^(TestFirstTickAfterUpdateUsesNewSchedule)$",
 	},
 	{
@@ -138,7 +138,7 @@ var scheduleMutants = []Mutant{
 		File:    "schedule/internal/wrapper/plan.go",
 		Old:     "p.aligned = interval > 0 &&",
 		New:     "p.aligned = interval < 0 &&",
-		Package: "./schedule",
+		Package: "./schedule/internal/wrapper",
 		Run:     "^TestNewSchedulerAlignsIntervalsAcrossDeploys$",
 	},
 	{
@@ -147,7 +147,7 @@ var scheduleMutants = []Mutant{
 		File:    "schedule/internal/wrapper/requests.go",
 		Old:     "r.counts[cause]--\n\t\t\treturn cause",
 		New:     "return cause",
-		Package: "./schedule",
+		Package: "./schedule/internal/wrapper",
 		Run:     "^TestNewSchedulerTurnsNoQueuedTickIntoAManualRun$",
 	},
 	{
@@ -156,7 +156,7 @@ var scheduleMutants = []Mutant{
 		File:    "schedule/internal/wrapper/manual.go",
 		Old:     "locker.ObeyPause",
 		New:     "locker.IgnorePause",
-		Package: "./schedule",
+		Package: "./schedule/internal/wrapper",
 		Run:     "^TestNewSchedulerLetsOnlyRunNowIgnoreAPause$",
 	},
 	{
@@ -165,7 +165,7 @@ var scheduleMutants = []Mutant{
 		File:    "schedule/internal/wrapper/manual.go",
 		Old:     "return j.isImmediate() || j.LimitedRuns",
 		New:     "return false",
-		Package: "./schedule",
+		Package: "./schedule/internal/wrapper",
 		Run:     "^TestImmediateJobNamedAfterItsIdentifierWaitsLikeAnyOther$",
 	},
 	{
@@ -174,7 +174,7 @@ var scheduleMutants = []Mutant{
 		File:    "schedule/internal/wrapper/plan.go",
 		Old:     "p.waitingSingleton || p.hasSingleTime()",
 		New:     "p.waitingSingleton",
-		Package: "./schedule",
+		Package: "./schedule/internal/wrapper",
 		Run:     "^TestTimedRetryWaitsForTheRunThatAddsIt$",
 	},
 }

@@ -90,6 +90,7 @@ var testPackages = []string{
 	"internal/testing/ticktest",
 	"redlock/internal/sim",
 	"schedule/internal/fleettest",
+	"schedule/internal/lockertest",
 	"schedule/internal/ticksim",
 }
 

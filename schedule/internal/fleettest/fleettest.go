@@ -6,11 +6,16 @@ package fleettest
 import (
 	"bytes"
 	"errors"
+	"log/slog"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/wiring"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
@@ -88,4 +93,19 @@ func (l *Log) Lines(with string) (found []string) {
 		}
 	}
 	return found
+}
+
+// ClientOn returns a client with its own connections to the given fake nodes.
+func ClientOn(t *testing.T, nodes ...*fakenode.Node) *redlock.Client {
+	t.Helper()
+	var links []redisnode.Node
+	for _, n := range nodes {
+		links = append(links, n.Link())
+	}
+	client, err := redlock.New(wiring.On(redlock.Config{Logger: slog.New(slog.DiscardHandler)},
+		links, clock.System{}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return client
 }

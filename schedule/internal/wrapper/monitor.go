@@ -15,7 +15,7 @@ type lockedMonitor struct {
 
 func newLockedMonitor(s *lockedScheduler, user gocron.SchedulerMonitor) *lockedMonitor {
 	if user == nil {
-		user = NoMonitor{}
+		user = noMonitor{}
 	}
 	return &lockedMonitor{SchedulerMonitor: user, scheduler: s}
 }
@@ -78,19 +78,19 @@ func (m *lockedMonitor) JobSchedulingDelay(job gocron.Job, scheduled, started ti
 	m.SchedulerMonitor.JobSchedulingDelay(m.scheduler.handleOf(job), scheduled, started)
 }
 
-// NoMonitor ignores all events. It embeds the interface so that this package still compiles if
+// noMonitor ignores all events. It embeds the interface so that this package still compiles if
 // gocron adds a method; gocronx.ReadScheduler then returns an error.
-type NoMonitor struct{ gocron.SchedulerMonitor }
+type noMonitor struct{ gocron.SchedulerMonitor }
 
-func (NoMonitor) SchedulerStarted()                                   {}
-func (NoMonitor) SchedulerStopped()                                   {}
-func (NoMonitor) SchedulerShutdown()                                  {}
-func (NoMonitor) JobRegistered(gocron.Job)                            {}
-func (NoMonitor) JobUnregistered(gocron.Job)                          {}
-func (NoMonitor) JobStarted(gocron.Job)                               {}
-func (NoMonitor) JobRunning(gocron.Job)                               {}
-func (NoMonitor) JobFailed(gocron.Job, error)                         {}
-func (NoMonitor) JobCompleted(gocron.Job)                             {}
-func (NoMonitor) JobExecutionTime(gocron.Job, time.Duration)          {}
-func (NoMonitor) JobSchedulingDelay(gocron.Job, time.Time, time.Time) {}
-func (NoMonitor) ConcurrencyLimitReached(string, gocron.Job)          {}
+func (noMonitor) SchedulerStarted()                                   {}
+func (noMonitor) SchedulerStopped()                                   {}
+func (noMonitor) SchedulerShutdown()                                  {}
+func (noMonitor) JobRegistered(gocron.Job)                            {}
+func (noMonitor) JobUnregistered(gocron.Job)                          {}
+func (noMonitor) JobStarted(gocron.Job)                               {}
+func (noMonitor) JobRunning(gocron.Job)                               {}
+func (noMonitor) JobFailed(gocron.Job, error)                         {}
+func (noMonitor) JobCompleted(gocron.Job)                             {}
+func (noMonitor) JobExecutionTime(gocron.Job, time.Duration)          {}
+func (noMonitor) JobSchedulingDelay(gocron.Job, time.Time, time.Time) {}
+func (noMonitor) ConcurrencyLimitReached(string, gocron.Job)          {}

@@ -1,104 +1,21 @@
-package schedule
+package wrapper_test
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"reflect"
-	"slices"
-	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
 	"github.com/google/uuid"
 	"github.com/jonboulle/clockwork"
 
-	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/internal/lockertest"
 	"github.com/quorumlock/quorumlock/schedule/internal/wrapper"
 )
-
-// A program is a replica whose scheduler comes from Locker.NewScheduler.
-type program struct {
-	*lockerReplica
-	client *redlock.Client
-	log    *logBuffer
-}
-
-// program returns a started program without jobs.
-func (f *fleet) program(name string, opts ...gocron.SchedulerOption) *program {
-	f.Helper()
-	log := new(logBuffer)
-	client, err := f.nodes.Client(
-		redlock.Config{Identity: name, Logger: slog.New(slog.NewTextHandler(log, nil))})
-	f.must(err)
-	locker, err := NewLocker(client, WithMissed(f.missed.add))
-	f.must(err)
-	s, err := locker.NewScheduler(slices.Insert(opts, 0, gocron.WithLocation(time.UTC))...)
-	f.must(err)
-	f.Cleanup(func() {
-		_ = s.Shutdown()
-		time.Sleep(2 * time.Second) // a question to a stopped gocron times out after a second
-	})
-	s.Start()
-	return &program{&lockerReplica{Scheduler: s, fleet: f, name: name, locker: locker}, client, log}
-}
-
-// add adds a job named "job", whose runs are recorded with the second in which they start.
-func (p *program) add(
-	when gocron.JobDefinition, takes time.Duration, opts ...gocron.JobOption,
-) gocron.Job {
-	p.fleet.Helper()
-	return p.job("job", when, time.Second, takes, opts...)
-}
-
-// wantWarning checks that the log has a warning with the given text.
-func (p *program) wantWarning(text string) {
-	p.fleet.Helper()
-	if warnings := p.log.lines("WARN"); !strings.Contains(strings.Join(warnings, "\n"), text) {
-		p.fleet.Errorf("got the warnings %q, want one with %q", warnings, text)
-	}
-}
-
-func (p *program) wantNoWarning() {
-	p.fleet.Helper()
-	if warnings := p.log.lines("WARN"); len(warnings) > 0 {
-		p.fleet.Errorf("got the warnings %q, want none", warnings)
-	}
-}
-
-// wantNothingLeft checks that neither gocron nor its wrapper has a job.
-func (p *program) wantNothingLeft() {
-	p.fleet.Helper()
-	synctest.Wait()
-	s := reflect.ValueOf(p.Scheduler).Elem()
-	table, turns := s.FieldByName("table").Elem(), s.FieldByName("turns").Elem()
-	for what, n := range map[string]int{"jobs in gocron": len(p.Jobs()),
-		"jobs": table.FieldByName("jobs").Len(), "names": table.FieldByName("names").Len(),
-		"immediate jobs": int(table.FieldByName("immediate").Int()),
-		"queues":         turns.FieldByName("queues").Len(),
-	} {
-		if n != 0 {
-			p.fleet.Errorf("%d %s are left, want none", n, what)
-		}
-	}
-}
-
-func (f *fleet) wantRemedy(err error, remedy string) {
-	f.Helper()
-	if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), remedy) {
-		f.Errorf("got %v, want ErrInvalid with the remedy %s", err, remedy)
-	}
-}
-
-func (f *fleet) oneTimeAt(since time.Duration) gocron.JobDefinition {
-	return gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(f.at(since)))
-}
-
-func emptyTask() gocron.Task { return gocron.NewTask(func() {}) }
 
 func TestNewSchedulerAlignsIntervalsAcrossDeploys(t *testing.T) {
 	t.Parallel()
@@ -107,16 +24,16 @@ func TestNewSchedulerAlignsIntervalsAcrossDeploys(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withFleet(t, func(f *fleet) {
-				f.sleepUntil(13 * time.Second)
-				for _, name := range names(5) {
+				f.SleepUntil(13 * time.Second)
+				for _, name := range lockertest.Names(5) {
 					p := f.program(name)
 					p.add(when, 0)
 					time.Sleep(40 * time.Second)
-					p.stop()
+					p.Stop()
 					p.wantNoWarning()
 				}
-				f.wantRunsAfter(0, time.Minute, 2*time.Minute, 3*time.Minute)
-				f.wantReports()
+				f.WantRunsAfter(0, time.Minute, 2*time.Minute, 3*time.Minute)
+				f.WantReports()
 			})
 		})
 	}
@@ -124,9 +41,9 @@ func TestNewSchedulerAlignsIntervalsAcrossDeploys(t *testing.T) {
 
 func TestNewSchedulerShowsTheFirstRunOfAnInterval(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.untilMinute(7)
+		f.UntilMinute(7)
 		zone := time.FixedZone("east", 2*60*60)
-		start := gocron.WithStartAt(gocron.WithStartDateTimePast(f.at(3 * time.Minute).In(zone)))
+		start := gocron.WithStartAt(gocron.WithStartDateTimePast(f.At(3 * time.Minute).In(zone)))
 		for name, c := range map[string]struct {
 			option gocron.SchedulerOption
 			want   time.Duration
@@ -140,7 +57,7 @@ func TestNewSchedulerShowsTheFirstRunOfAnInterval(t *testing.T) {
 		} {
 			p := f.program("a", gocron.WithLocation(zone), c.option)
 			got, err := p.add(gocron.DurationJob(10*time.Minute), 0).NextRun()
-			if want := f.at(c.want).In(zone); err != nil || !got.Equal(want) || got.Location() != zone {
+			if want := f.At(c.want).In(zone); err != nil || !got.Equal(want) || got.Location() != zone {
 				f.Errorf("%s: the first run is at %v (%v), want %v", name, got, err, want)
 			}
 		}
@@ -149,56 +66,58 @@ func TestNewSchedulerShowsTheFirstRunOfAnInterval(t *testing.T) {
 
 func TestNewSchedulerReportsAMissedIntervalAcrossAnUpdate(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.untilMinute(1)
+		f.UntilMinute(1)
 		p := f.program("a")
 		when := gocron.DurationJob(10 * time.Minute)
 		job := p.add(when, 0)
-		f.cutBetween(19.9, 20.6, p.client)
+		f.CutBetween(19.9, 20.6, p.Client)
 		_, err := p.Update(job.ID(), when, emptyTask(), gocron.WithName("job"))
-		f.must(err)
-		f.untilMinute(23)
-		f.wantReports("20 missed")
+		f.Must(err)
+		f.UntilMinute(23)
+		f.WantReports("20 missed")
 	})
 }
 
 func TestNewSchedulerRejectsJobsThatCannotWork(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.untilMinute(0.5)
+		f.UntilMinute(0.5)
 		p := f.program("a")
-		kept := p.add(everyMinute(), 0)
+		kept := p.add(lockertest.EveryMinute(), 0)
 		noon := gocron.NewAtTimes(gocron.NewAtTime(12, 0, 0))
 		for remedy, c := range map[string]struct {
 			when   gocron.JobDefinition
 			option gocron.JobOption
 		}{
-			"gocron.DurationJob":         {gocron.DurationRandomJob(time.Minute, time.Hour), gocron.WithTags()},
-			"WithIntervalFromCompletion": {everyHour(), gocron.WithIntervalFromCompletion()},
-			"WithStartAtGrace":           {everyHour(), gocron.WithStartAtGrace(time.Minute)},
-			"WithDistributedJobLocker":   {everyHour(), gocron.WithDistributedJobLocker(p.locker)},
+			"gocron.DurationJob": {gocron.DurationRandomJob(time.Minute, time.Hour),
+				gocron.WithTags()},
+			"WithIntervalFromCompletion": {lockertest.EveryHour(), gocron.WithIntervalFromCompletion()},
+			"WithStartAtGrace":           {lockertest.EveryHour(), gocron.WithStartAtGrace(time.Minute)},
+			"WithDistributedJobLocker":   {lockertest.EveryHour(), gocron.WithDistributedJobLocker(p.Locker)},
 			"WithStartDateTimePast":      {gocron.DailyJob(2, noon), gocron.WithTags()},
 			"at least 100ms":             {gocron.DurationJob(99 * time.Millisecond), gocron.WithTags()},
 		} {
 			_, err := p.Update(kept.ID(), c.when, emptyTask(), c.option)
 			f.wantRemedy(err, remedy)
 			_, err = p.NewJob(c.when, emptyTask(), c.option, gocron.WithDisabledDistributedJobLocker(true))
-			f.must(err)
+			f.Must(err)
 		}
-		_, err := f.program("b", gocron.WithClock(clockwork.NewFakeClock())).NewJob(everyHour(), emptyTask())
+		faked := f.program("b", gocron.WithClock(clockwork.NewFakeClock()))
+		_, err := faked.NewJob(lockertest.EveryHour(), emptyTask())
 		f.wantRemedy(err, "WithClock")
-		_, err = p.locker.NewScheduler(gocron.WithDistributedLocker(p.locker))
+		_, err = p.Locker.NewScheduler(gocron.WithDistributedLocker(p.Locker))
 		f.wantRemedy(err, "WithDistributedLocker")
-		_, err = p.locker.NewScheduler(gocron.WithDistributedElector(new(Elector)))
+		_, err = p.Locker.NewScheduler(gocron.WithDistributedElector(new(schedule.Elector)))
 		f.wantRemedy(err, "WithDistributedElector")
-		_, err = p.locker.NewScheduler(nil)
+		_, err = p.Locker.NewScheduler(nil)
 		f.wantRemedy(err, "option 1 is nil")
-		if _, err := p.locker.NewScheduler(gocron.WithLocation(nil)); err != gocron.ErrWithLocationNil {
+		if _, err := p.Locker.NewScheduler(gocron.WithLocation(nil)); err != gocron.ErrWithLocationNil {
 			f.Errorf("got %v for a nil location, want gocron's error itself", err)
 		}
-		if _, err := p.NewJob(everyHour(), nil); !errors.Is(err, gocron.ErrNewJobTaskNil) {
+		if _, err := p.NewJob(lockertest.EveryHour(), nil); !errors.Is(err, gocron.ErrNewJobTaskNil) {
 			f.Errorf("got %v for a nil task, want gocron's error", err)
 		}
-		f.untilMinute(1.5)
-		f.wantRunsAfter(0, time.Minute)
+		f.UntilMinute(1.5)
+		f.WantRunsAfter(0, time.Minute)
 	})
 }
 
@@ -206,11 +125,11 @@ func TestNewSchedulerFreesTheNameOfARemovedJob(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		p := f.program("a")
 		for range 50 {
-			job := p.add(everyHour(), 0)
-			_, err := p.NewJob(everyMinute(), emptyTask(), gocron.WithName("job"))
+			job := p.add(lockertest.EveryHour(), 0)
+			_, err := p.NewJob(lockertest.EveryMinute(), emptyTask(), gocron.WithName("job"))
 			f.wantRemedy(err, "WithName")
-			f.must(p.RemoveJob(job.ID()))
-			p.add(everyHour(), 0, gocron.WithTags("tag"))
+			f.Must(p.RemoveJob(job.ID()))
+			p.add(lockertest.EveryHour(), 0, gocron.WithTags("tag"))
 			p.RemoveByTags("tag")
 		}
 		p.wantNothingLeft()
@@ -240,11 +159,11 @@ func TestNewSchedulerLetsALastRunAddItsSuccessor(t *testing.T) {
 				}
 				add(f.Context(), 3)
 				for range 3 {
-					f.must(<-ended)
+					f.Must(<-ended)
 				}
-				f.untilMinute(70)
+				f.UntilMinute(70)
 				p.wantNothingLeft()
-				f.wantReports()
+				f.WantReports()
 			})
 		})
 	}
@@ -254,21 +173,21 @@ func TestNewSchedulerReportsAOneTimeJobBeforeItRemovesIt(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		p := f.program("a")
 		p.add(f.oneTimeAt(2*time.Minute), 0)
-		f.cutBetween(1.9, 3, p.client)
-		f.untilMinute(6)
-		f.wantReports("2 missed")
+		f.CutBetween(1.9, 3, p.Client)
+		f.UntilMinute(6)
+		f.WantReports("2 missed")
 	})
 }
 
 func TestNewSchedulerReplacesAJobWithTheSameIdentifier(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.untilMinute(0.5)
+		f.UntilMinute(0.5)
 		p := f.program("a")
 		id := gocron.WithIdentifier(uuid.New())
-		p.add(everyMinute(), 0, id)
+		p.add(lockertest.EveryMinute(), 0, id)
 		p.add(gocron.DurationJob(2*time.Minute), 0, id)
-		f.untilMinute(4.5)
-		f.wantRunsAfter(0, 2*time.Minute, 4*time.Minute)
+		f.UntilMinute(4.5)
+		f.WantRunsAfter(0, 2*time.Minute, 4*time.Minute)
 		p.wantNoWarning()
 	})
 }
@@ -281,14 +200,14 @@ func TestNewSchedulerMayBeUsedConcurrently(t *testing.T) {
 			callers.Go(func() {
 				name := gocron.WithName(fmt.Sprint("job-", i))
 				for range 10 {
-					job, err := p.NewJob(everySecond(), emptyTask(), name, atStart())
+					job, err := p.NewJob(lockertest.EverySecond(), emptyTask(), name, atStart())
 					if err != nil {
 						f.Error(err)
 						return
 					}
 					p.Start()
 					time.Sleep(333 * time.Millisecond)
-					_, err = p.Update(job.ID(), everyMinute(), emptyTask(), name)
+					_, err = p.Update(job.ID(), lockertest.EveryMinute(), emptyTask(), name)
 					if err := errors.Join(err, job.RunNow(), p.RemoveJob(job.ID())); err != nil {
 						f.Error(err)
 					}
@@ -296,7 +215,7 @@ func TestNewSchedulerMayBeUsedConcurrently(t *testing.T) {
 			})
 		}
 		callers.Wait()
-		f.untilMinute(1) // RemoveJob does not wait for a run that RunNow has started
+		f.UntilMinute(1) // RemoveJob does not wait for a run that RunNow has started
 		p.wantNothingLeft()
 	})
 }
@@ -308,10 +227,10 @@ func (runningMonitor) JobRegistered(job gocron.Job) { _ = job.RunNow() }
 
 func TestNewSchedulerGivesAMonitorWorkingHandles(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.untilMinute(1)
-		f.program("a", gocron.WithSchedulerMonitor(runningMonitor{})).add(everyHour(), 0)
-		f.untilMinute(2)
-		f.wantRunsAfter(0, time.Minute)
+		f.UntilMinute(1)
+		f.program("a", gocron.WithSchedulerMonitor(runningMonitor{})).add(lockertest.EveryHour(), 0)
+		f.UntilMinute(2)
+		f.WantRunsAfter(0, time.Minute)
 	})
 }
 
@@ -330,22 +249,22 @@ func TestLockerReportsATaskThatStartsCanceled(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withFleet(t, func(f *fleet) {
 				const trip = 20 * time.Millisecond
-				for _, n := range f.nodes.Nodes() {
+				for _, n := range f.Nodes.Nodes() {
 					n.Delay(trip)
 				}
-				old := f.program("old").lockerReplica
+				old := f.program("old").Replica
 				if c.bind {
-					old = f.lockerReplica("bound")
-					old.bind()
+					old = f.Replica("bound")
+					old.Bind()
 					old.Start()
 				}
-				_, err := old.NewJob(everyMinute(), gocron.NewTask(c.task), gocron.WithName("job"))
-				f.must(err)
-				f.sleepUntil(2*time.Minute + trip + trip/4) // during the commit
-				old.stop()
-				f.program("new").add(everyMinute(), 0)
-				f.untilMinute(4.5)
-				f.wantReports(c.want...)
+				_, err := old.NewJob(lockertest.EveryMinute(), gocron.NewTask(c.task), gocron.WithName("job"))
+				f.Must(err)
+				f.SleepUntil(2*time.Minute + trip + trip/4) // during the commit
+				old.Stop()
+				f.program("new").add(lockertest.EveryMinute(), 0)
+				f.UntilMinute(4.5)
+				f.WantReports(c.want...)
 			})
 		})
 	}
@@ -353,18 +272,18 @@ func TestLockerReportsATaskThatStartsCanceled(t *testing.T) {
 
 func TestBoundLockerNamesTheRemedyAfterAReload(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		p := f.bound(f.client("a", 0), everyMinute())
-		f.untilMinute(1.5)
-		p.stop()
-		s, err := gocron.NewScheduler(gocron.WithDistributedLocker(p.locker))
-		f.must(err)
-		p = &lockerReplica{Scheduler: s, fleet: f, locker: p.locker}
-		f.wantRemedy(p.locker.Bind(p.Scheduler), "Locker.NewScheduler")
-		p.job("job", everyMinute(), time.Minute, 0)
+		p := f.Bound(f.Client("a", 0), lockertest.EveryMinute())
+		f.UntilMinute(1.5)
+		p.Stop()
+		s, err := gocron.NewScheduler(gocron.WithDistributedLocker(p.Locker))
+		f.Must(err)
+		p = &lockertest.Replica{Scheduler: s, Fleet: f.Fleet, Locker: p.Locker}
+		f.wantRemedy(p.Locker.Bind(p.Scheduler), "Locker.NewScheduler")
+		p.Job("job", lockertest.EveryMinute(), time.Minute, 0)
 		p.Start()
-		f.untilMinute(2.5)
-		p.stop()
-		f.wantRemedy(errors.Join(p.refused...), "Locker.NewScheduler")
+		f.UntilMinute(2.5)
+		p.Stop()
+		f.wantRemedy(errors.Join(p.Refused()...), "Locker.NewScheduler")
 	})
 }
 
@@ -378,7 +297,7 @@ func TestNewSchedulerWarnsOfALongIntervalThatItCannotAlign(t *testing.T) {
 		p.add(gocron.DurationJob(time.Hour), 0, id)
 		p.add(gocron.DurationJob(time.Hour), 0, id)
 		p.wantWarning("not aligned")
-		if warnings := p.log.lines("WARN"); len(warnings) != 1 {
+		if warnings := p.log.Lines("WARN"); len(warnings) != 1 {
 			f.Errorf("got the warnings %q, want one", warnings)
 		}
 	})
@@ -386,7 +305,7 @@ func TestNewSchedulerWarnsOfALongIntervalThatItCannotAlign(t *testing.T) {
 
 func TestNewSchedulerKeepsTheNameOfAJobThatIsAlmostDue(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.untilMinute(1)
+		f.UntilMinute(1)
 		p := f.program("a")
 		soon := gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(time.Now().Add(time.Millisecond)))
 		p.add(soon, 0)
@@ -397,10 +316,10 @@ func TestNewSchedulerKeepsTheNameOfAJobThatIsAlmostDue(t *testing.T) {
 
 func TestNewSchedulerAlignsADurationJobBesideACronImplementation(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.untilMinute(7)
+		f.UntilMinute(7)
 		unused := gocron.WithCronImplementation(struct{ gocron.Cron }{})
 		f.program("a", gocron.WithGlobalJobOptions(unused)).add(gocron.DurationJob(10*time.Minute), 0)
-		f.untilMinute(11)
-		f.wantRunsAfter(0, 10*time.Minute)
+		f.UntilMinute(11)
+		f.WantRunsAfter(0, 10*time.Minute)
 	})
 }

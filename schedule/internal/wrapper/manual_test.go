@@ -1,4 +1,4 @@
-package schedule
+package wrapper_test
 
 import (
 	"context"
@@ -15,6 +15,9 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/internal/lockertest"
+	"github.com/quorumlock/quorumlock/schedule/internal/wrapper"
 )
 
 func atStart() gocron.JobOption { return gocron.WithStartAt(gocron.WithStartImmediately()) }
@@ -25,34 +28,34 @@ func immediately() gocron.JobDefinition {
 
 func TestNewSchedulerRunsAJobAtEachStart(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.untilMinute(1)
+		f.UntilMinute(1)
 		p := f.program("a", gocron.WithGlobalJobOptions(atStart()))
 		p.add(gocron.DurationJob(5*time.Minute), 0)
-		f.untilMinute(2)
+		f.UntilMinute(2)
 		p.Start() // it is already started
-		f.untilMinute(3)
-		f.must(p.StopJobs())
+		f.UntilMinute(3)
+		f.Must(p.StopJobs())
 		p.Start()
-		f.untilMinute(6)
-		f.wantRunsAfter(0, time.Minute, 3*time.Minute, 5*time.Minute)
+		f.UntilMinute(6)
+		f.WantRunsAfter(0, time.Minute, 3*time.Minute, 5*time.Minute)
 		p.wantNoWarning()
 	})
 }
 
 func TestNewSchedulerSkipsManualRunsDuringARun(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.untilMinute(1)
+		f.UntilMinute(1)
 		a := f.program("a")
-		singleton := a.add(everyHour(), time.Minute, atStart(),
+		singleton := a.add(lockertest.EveryHour(), time.Minute, atStart(),
 			gocron.WithSingletonMode(gocron.LimitModeReschedule))
-		f.untilMinute(1.5)
+		f.UntilMinute(1.5)
 		b := f.program("b")
-		job := b.add(everyHour(), 0, atStart())
-		f.must(singleton.RunNow())
-		f.untilMinute(3)
-		f.must(job.RunNow())
-		f.untilMinute(4)
-		f.wantRunsAfter(0, time.Minute, 3*time.Minute)
+		job := b.add(lockertest.EveryHour(), 0, atStart())
+		f.Must(singleton.RunNow())
+		f.UntilMinute(3)
+		f.Must(job.RunNow())
+		f.UntilMinute(4)
+		f.WantRunsAfter(0, time.Minute, 3*time.Minute)
 		a.wantWarning("manual run skipped")
 		b.wantNoWarning()
 	})
@@ -60,27 +63,28 @@ func TestNewSchedulerSkipsManualRunsDuringARun(t *testing.T) {
 
 func TestNewSchedulerLogsARunAtTheStartOfAJobWithoutTicks(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.untilMinute(1)
+		f.UntilMinute(1)
 		p := f.program("a")
-		f.must(p.StopJobs())
-		p.add(everyHour(), 0, atStart(), gocron.WithStopAt(gocron.WithStopDateTime(f.at(time.Hour/2))))
+		f.Must(p.StopJobs())
+		p.add(lockertest.EveryHour(), 0, atStart(),
+			gocron.WithStopAt(gocron.WithStopDateTime(f.At(time.Hour/2))))
 		p.Start()
-		f.untilMinute(2)
+		f.UntilMinute(2)
 		p.wantWarning("no tick before its stop time")
 	})
 }
 
 func TestImmediateJobNamedAfterItsIdentifierWaitsLikeAnyOther(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.untilMinute(1)
+		f.UntilMinute(1)
 		id := uuid.New()
-		for _, name := range names(2) { // the second replica retries before the first run has ended
-			f.program(name).job(id.String(), immediately(), time.Second, 5*time.Second,
+		for _, name := range lockertest.Names(2) { // the second retries before the first run has ended
+			f.program(name).Job(id.String(), immediately(), time.Second, 5*time.Second,
 				gocron.WithIdentifier(id))
 			time.Sleep(time.Second)
 		}
-		f.untilMinute(2)
-		if got := len(f.record.Runs(id.String())); got != 2 {
+		f.UntilMinute(2)
+		if got := len(f.Record.Runs(id.String())); got != 2 {
 			f.Errorf("two calls of NewJob gave %d runs, want 2", got)
 		}
 	})
@@ -88,17 +92,17 @@ func TestImmediateJobNamedAfterItsIdentifierWaitsLikeAnyOther(t *testing.T) {
 
 func TestNewSchedulerLetsOnlyRunNowIgnoreAPause(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.untilMinute(1)
+		f.UntilMinute(1)
 		a := f.program("a")
-		job := a.add(everyHour(), 0)
-		f.must(Pause(f.Context(), a.client, "job", "bad data"))
+		job := a.add(lockertest.EveryHour(), 0)
+		f.Must(schedule.Pause(f.Context(), a.Client, "job", "bad data"))
 		b := f.program("b")
-		b.add(everyHour(), 0, atStart())
+		b.add(lockertest.EveryHour(), 0, atStart())
 		a.add(immediately(), 0)
-		f.untilMinute(2)
-		f.must(job.RunNow())
-		f.untilMinute(3)
-		f.wantRunsAfter(0, 2*time.Minute)
+		f.UntilMinute(2)
+		f.Must(job.RunNow())
+		f.UntilMinute(3)
+		f.WantRunsAfter(0, 2*time.Minute)
 		a.wantWarning("immediate job: schedule: tick paused")
 		b.wantNoWarning()
 	})
@@ -106,15 +110,15 @@ func TestNewSchedulerLetsOnlyRunNowIgnoreAPause(t *testing.T) {
 
 func TestNewSchedulerTurnsNoQueuedTickIntoAManualRun(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.untilMinute(0.5)
+		f.UntilMinute(0.5)
 		p := f.program("a", gocron.WithLimitConcurrentJobs(1, gocron.LimitModeWait))
-		job := p.add(everyMinute(), 0)
+		job := p.add(lockertest.EveryMinute(), 0)
 		_, err := p.NewJob(immediately(), gocron.NewTask(time.Sleep, 195*time.Second))
-		f.must(err)
-		f.untilMinute(0.75)
-		f.must(job.RunNow()) // it waits until 03:45, and so do three ticks
-		f.untilMinute(4.5)
-		f.wantRunsAfter(0, 225*time.Second, 225*time.Second, 4*time.Minute) // one is the tick of 03:00
+		f.Must(err)
+		f.UntilMinute(0.75)
+		f.Must(job.RunNow()) // it waits until 03:45, and so do three ticks
+		f.UntilMinute(4.5)
+		f.WantRunsAfter(0, 225*time.Second, 225*time.Second, 4*time.Minute) // one is the tick of 03:00
 	})
 }
 
@@ -124,8 +128,8 @@ func TestImmediateJobsTakeTurnsAndLeaveNothing(t *testing.T) {
 		for i := range 10 {
 			all[i%2].add(immediately(), 5*time.Second)
 		}
-		f.untilMinute(3)
-		runs := f.record.Runs("job")
+		f.UntilMinute(3)
+		runs := f.Record.Runs("job")
 		if len(runs) != 10 {
 			f.Errorf("got %d runs, want 10", len(runs))
 		}
@@ -180,16 +184,16 @@ func TestImmediateJobThatCannotRunIsLoggedAndRemoved(t *testing.T) {
 			p := f.busyProgram()
 			p.add(immediately(), 0)
 			time.Sleep(time.Second)
-			p.stop()
+			p.Stop()
 			return p
 		},
 	} {
 		t.Run(reason, func(t *testing.T) {
 			withFleet(t, func(f *fleet) {
-				f.untilMinute(1)
+				f.UntilMinute(1)
 				p := scene(f)
-				f.untilMinute(2)
-				f.wantRunsAfter(time.Minute)
+				f.UntilMinute(2)
+				f.WantRunsAfter(time.Minute)
 				p.wantWarning("manual run not started")
 				p.wantWarning(reason)
 				p.wantNothingLeft()
@@ -208,14 +212,14 @@ func (f *fleet) busyProgram(opts ...gocron.SchedulerOption) *program {
 
 func TestImmediateJobsRunOnceAcrossStopJobs(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.untilMinute(1)
+		f.UntilMinute(1)
 		p := f.busyProgram()
 		p.add(immediately(), 0)
 		time.Sleep(time.Second)
-		f.must(p.StopJobs())
+		f.Must(p.StopJobs())
 		p.Start()
-		f.untilMinute(2)
-		f.wantRunsAfter(0, time.Minute, 65*time.Second)
+		f.UntilMinute(2)
+		f.WantRunsAfter(0, time.Minute, 65*time.Second)
 		p.wantNothingLeft()
 		p.wantNoWarning()
 	})
@@ -223,16 +227,16 @@ func TestImmediateJobsRunOnceAcrossStopJobs(t *testing.T) {
 
 func TestImmediateJobKeepsAWorkingHandle(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.untilMinute(1)
+		f.UntilMinute(1)
 		p := f.program("a")
 		job := p.add(immediately(), time.Second)
-		f.untilMinute(2)
-		f.must(job.RunNow())
-		f.untilMinute(3)
-		f.wantRunsAfter(0, time.Minute, 2*time.Minute)
+		f.UntilMinute(2)
+		f.Must(job.RunNow())
+		f.UntilMinute(3)
+		f.WantRunsAfter(0, time.Minute, 2*time.Minute)
 		p.wantNothingLeft()
 		ended, err := job.LastRunCompletedAt()
-		if want := f.at(121 * time.Second); err != nil || !ended.Truncate(time.Second).Equal(want) {
+		if want := f.At(121 * time.Second); err != nil || !ended.Truncate(time.Second).Equal(want) {
 			f.Errorf("the last run ended at %v (%v), want %v", ended, err, want)
 		}
 		if next, err := job.NextRun(); err != nil || !next.IsZero() {
@@ -245,9 +249,9 @@ func TestImmediateJobsAreLimitedWhileRedisIsDown(t *testing.T) {
 	long.Test(t)
 	withFleet(t, func(f *fleet) {
 		p := f.program("a")
-		(&replica{fleet: f, client: p.client}).cut()
+		f.Cut(p.Client)
 		var last gocron.Job
-		for range 10_000 {
+		for range wrapper.MaxImmediateJobs {
 			last = p.add(immediately(), 0)
 		}
 		asked := time.Now()
@@ -255,8 +259,8 @@ func TestImmediateJobsAreLimitedWhileRedisIsDown(t *testing.T) {
 		if !errors.Is(err, gocron.ErrSchedulerBusy) || time.Since(asked) > 0 {
 			f.Errorf("got %v after %v, want ErrSchedulerBusy at once", err, time.Since(asked))
 		}
-		p.add(everyHour(), 0)
-		f.must(p.RemoveJob(last.ID()))
+		p.add(lockertest.EveryHour(), 0)
+		f.Must(p.RemoveJob(last.ID()))
 		p.add(immediately(), 0)
 	})
 }
@@ -267,7 +271,7 @@ func benchScheduler(b *testing.B) gocron.Scheduler {
 	if err != nil {
 		b.Fatal(err)
 	}
-	locker, err := NewLocker(client)
+	locker, err := schedule.NewLocker(client)
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package schedule
+package wrapper_test
 
 import (
 	"context"
@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/lockertest"
 )
 
 // slowToCancel returns a task that ends a second after its context.
@@ -26,9 +28,9 @@ func TestRunAtTheStartFollowsARunThatAnUpdateCancels(t *testing.T) {
 		for _, canceled := range []string{"run at the start", "tick", "RunNow"} {
 			t.Run(mode+"/"+canceled, func(t *testing.T) {
 				withFleet(t, func(f *fleet) {
-					f.untilMinute(1)
+					f.UntilMinute(1)
 					p := f.program("a")
-					when := everyHour()
+					when := lockertest.EveryHour()
 					opts := []gocron.JobOption{gocron.WithName("job"), option}
 					switch canceled {
 					case "run at the start":
@@ -37,14 +39,14 @@ func TestRunAtTheStartFollowsARunThatAnUpdateCancels(t *testing.T) {
 						when = gocron.CronJob("2 * * * *", false)
 					}
 					job, err := p.NewJob(when, slowToCancel(), opts...)
-					f.must(err)
+					f.Must(err)
 					if canceled == "RunNow" {
-						f.must(job.RunNow())
+						f.Must(job.RunNow())
 					}
-					f.untilMinute(3)
-					p.add(everyHour(), 0, atStart(), option, gocron.WithIdentifier(job.ID()))
-					f.untilMinute(4)
-					f.wantRunsAfter(0, 181*time.Second)
+					f.UntilMinute(3)
+					p.add(lockertest.EveryHour(), 0, atStart(), option, gocron.WithIdentifier(job.ID()))
+					f.UntilMinute(4)
+					f.WantRunsAfter(0, 181*time.Second)
 					p.wantNoWarning()
 				})
 			})
@@ -59,7 +61,7 @@ func (p *program) retryAfter(when gocron.JobDefinition, goesOn time.Duration) {
 		p.add(gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(time.Now().Add(time.Second))), 0)
 		time.Sleep(goesOn)
 	}), gocron.WithName("job"))
-	p.fleet.must(err)
+	p.Fleet.Must(err)
 }
 
 func TestTimedRetryWaitsForTheRunThatAddsIt(t *testing.T) {
@@ -71,12 +73,12 @@ func TestTimedRetryWaitsForTheRunThatAddsIt(t *testing.T) {
 				when := f.oneTimeAt(time.Minute)
 				if first == "immediate" {
 					when = immediately()
-					f.untilMinute(1)
+					f.UntilMinute(1)
 				}
 				p.retryAfter(when, 5*time.Second)
-				f.untilMinute(70)
-				f.wantRunsAfter(0, 65*time.Second)
-				f.wantReports()
+				f.UntilMinute(70)
+				f.WantRunsAfter(0, 65*time.Second)
+				f.WantReports()
 				p.wantNoWarning()
 				p.wantNothingLeft()
 			})
@@ -88,9 +90,9 @@ func TestTimedRetryIsSkippedBeforeItsGraceExpires(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		p := f.program("a")
 		p.retryAfter(f.oneTimeAt(time.Minute), time.Minute)
-		f.untilMinute(70)
-		f.wantRunsAfter(0)
-		f.wantReports()
+		f.UntilMinute(70)
+		f.WantRunsAfter(0)
+		f.WantReports()
 		p.wantWarning("skipped")
 		p.wantNothingLeft()
 	})
@@ -100,31 +102,31 @@ func TestTimedRetryThatIsStoppedWhileItWaitsIsLogged(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		p := f.program("a")
 		p.retryAfter(f.oneTimeAt(time.Minute), 8*time.Second)
-		f.untilMinute(1.05)
+		f.UntilMinute(1.05)
 		for _, j := range p.Jobs() {
 			if running, _ := j.IsRunning(); !running {
-				f.must(p.RemoveJob(j.ID()))
+				f.Must(p.RemoveJob(j.ID()))
 			}
 		}
-		f.untilMinute(3)
-		f.wantRunsAfter(0)
+		f.UntilMinute(3)
+		f.WantRunsAfter(0)
 		p.wantWarning("stopped, updated or removed")
 	})
 }
 
 func TestLimitedRunAtTheStartWaitsForOtherReplicas(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.untilMinute(1)
+		f.UntilMinute(1)
 		var all []*program
-		for _, name := range names(2) {
+		for _, name := range lockertest.Names(2) {
 			p := f.program(name)
 			p.add(gocron.DurationJob(10*time.Minute), 5*time.Second, atStart(), gocron.WithLimitedRuns(1))
 			all = append(all, p)
 			time.Sleep(time.Second)
 		}
-		f.untilMinute(30)
-		f.wantRunsAfter(0, time.Minute, 65*time.Second)
-		f.wantReports()
+		f.UntilMinute(30)
+		f.WantRunsAfter(0, time.Minute, 65*time.Second)
+		f.WantReports()
 		for _, p := range all {
 			p.wantNoWarning()
 			p.wantNothingLeft()

@@ -1,0 +1,116 @@
+package lockertest
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+	"github.com/google/uuid"
+
+	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+)
+
+// A Replica is a process with a plain gocron scheduler and a Locker.
+type Replica struct {
+	gocron.Scheduler
+	Fleet  *Fleet
+	Name   string
+	Locker *schedule.Locker
+	Client *redlock.Client
+
+	mu      sync.Mutex // guards refused
+	refused []error
+}
+
+// Replica returns a process with a new client.
+func (f *Fleet) Replica(name string, opts ...schedule.LockerOption) *Replica {
+	f.Helper()
+	return f.ReplicaOn(f.Client(name, 0), name, opts...)
+}
+
+// ReplicaOn returns a process that is neither bound nor started.
+func (f *Fleet) ReplicaOn(c *redlock.Client, name string, opts ...schedule.LockerOption) *Replica {
+	f.Helper()
+	l, err := schedule.NewLocker(c, opts...)
+	if err != nil {
+		f.Fatal(err)
+	}
+	s, err := gocron.NewScheduler(gocron.WithDistributedLocker(l), gocron.WithLocation(time.UTC))
+	if err != nil {
+		f.Fatal(err)
+	}
+	return &Replica{Scheduler: s, Fleet: f, Name: name, Locker: l, Client: c}
+}
+
+// Job adds a job. A plain gocron task does not know its tick, so the task records the interval in
+// which it started.
+func (p *Replica) Job(
+	name string, when gocron.JobDefinition, interval, takes time.Duration, opts ...gocron.JobOption,
+) gocron.Job {
+	p.Fleet.Helper()
+	task := func() {
+		defer p.Fleet.Record.Begin(ticktest.Run{Job: name, Replica: p.Name,
+			At: spec.GridFloor(time.Now(), interval)})()
+		time.Sleep(takes)
+	}
+	j, err := p.NewJob(when, gocron.NewTask(task), append(opts, gocron.WithName(name),
+		gocron.WithEventListeners(gocron.AfterLockError(func(_ uuid.UUID, _ string, err error) {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.refused = append(p.refused, err)
+		})))...)
+	if err != nil {
+		p.Fleet.Fatal(err)
+	}
+	return j
+}
+
+// Bind binds the Locker to the scheduler.
+func (p *Replica) Bind() {
+	p.Fleet.Helper()
+	if err := p.Locker.Bind(p); err != nil {
+		p.Fleet.Fatal(err)
+	}
+}
+
+// Refusals returns how many refusals match target.
+func (p *Replica) Refusals(target error) (n int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, err := range p.refused {
+		if errors.Is(err, target) {
+			n++
+		}
+	}
+	return n
+}
+
+// Stop shuts the scheduler down.
+func (p *Replica) Stop() {
+	p.Fleet.Helper()
+	if err := p.Shutdown(); err != nil {
+		p.Fleet.Errorf("%s: Shutdown: %v", p.Name, err)
+	}
+}
+
+// Bound starts a process with a bound Locker and one job, whose runs take 10 s.
+func (f *Fleet) Bound(
+	c *redlock.Client, when gocron.JobDefinition, opts ...gocron.JobOption,
+) *Replica {
+	p := f.ReplicaOn(c, "plain", schedule.WithMissed(f.OnMissed))
+	p.Job("job", when, time.Minute, 10*time.Second, opts...)
+	p.Bind()
+	p.Start()
+	return p
+}
+
+// Refused returns the errors that gocron has passed to AfterLockError.
+func (p *Replica) Refused() []error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.refused
+}

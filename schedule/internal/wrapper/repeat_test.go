@@ -1,0 +1,75 @@
+package wrapper_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/internal/lockertest"
+)
+
+func (f *fleet) restartEmpty(down time.Duration) {
+	for _, n := range f.Nodes.Nodes() {
+		n.Stop()
+	}
+	time.Sleep(down)
+	for _, n := range f.Nodes.Nodes() {
+		n.StartEmpty()
+	}
+}
+
+func TestATickThatIsDueInAnEmptyRestartIsCaughtUp(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		for _, name := range lockertest.Names(3) {
+			p := f.program(name, gocron.WithGlobalJobOptions(schedule.RepeatUnfinished(true)))
+			p.addTask(gocron.NewTask(p.work))
+		}
+		f.SleepUntil(5*time.Minute - time.Second)
+		f.restartEmpty(3 * time.Second)
+		f.UntilMinute(9)
+		f.WantRunsAfter(0, 5*time.Minute)
+		f.wantFate(schedule.FateSucceeded, "")
+		f.WantReports()
+	})
+}
+
+// The last start outlives its lock, so it finishes.
+func TestEmptyRestartsDoNotResetTheNumberOfStarts(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a")
+		p.addTask(gocron.NewTask(p.work), schedule.RepeatUnfinished(true))
+		f.UntilMinute(5)
+		for range 12 {
+			time.Sleep(50 * time.Second)
+			f.restartEmpty(time.Second)
+		}
+		f.UntilMinute(20)
+		f.WantRunsAfter(0, slices.Repeat([]time.Duration{5 * time.Minute}, 5)...)
+	})
+}
+
+func TestAJobThatCannotRepeatRefusesOnlyItsOwnOption(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		repeat := schedule.RepeatUnfinished(true)
+		p := f.program("a", gocron.WithGlobalJobOptions(repeat))
+		for remedy, option := range map[string]gocron.JobOption{
+			"WithLimitedRuns": gocron.WithLimitedRuns(2),
+			"start time":      gocron.WithStartAt(gocron.WithStartDateTime(f.At(time.Hour))),
+			"WithDisabled":    gocron.WithDisabledDistributedJobLocker(true),
+			"WithDaylight":    gocron.WithDaylightSavingsTimePolicy(gocron.DaylightSavingsTimeSkip),
+		} {
+			_, err := p.NewJob(lockertest.EveryHour(), emptyTask(), option, repeat)
+			f.wantRemedy(err, remedy)
+			p.Job(remedy, lockertest.EveryHour(), time.Second, 0, option)
+		}
+		p.wantWarning("job refused")
+		p.wantWarning(`global RepeatUnfinished" job="start time"`)
+		plain := f.Replica("plain")
+		defer plain.Stop()
+		_, err := plain.NewJob(lockertest.EveryHour(), emptyTask(), repeat)
+		f.wantRemedy(err, "NewScheduler")
+	})
+}

@@ -1,0 +1,139 @@
+package wrapper_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/lockertest"
+)
+
+func TestAWaitingSingletonWaitsOnAnyNumberOfReplicas(t *testing.T) {
+	t.Parallel()
+	for _, replicas := range []int{1, 3} {
+		t.Run(fmt.Sprint(replicas), func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				for _, name := range lockertest.Names(replicas) {
+					f.program(name).add(gocron.CronJob("1,2,3 * * * *", false), 150*time.Second,
+						gocron.WithSingletonMode(gocron.LimitModeWait))
+				}
+				f.UntilMinute(8)
+				f.WantRunsAfter(0, time.Minute, 210*time.Second)
+				f.WantReports()
+			})
+		})
+	}
+}
+
+func TestAnUpdateDuringAWaitKeepsTheNextTick(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p, waits := f.program("a"), gocron.WithSingletonMode(gocron.LimitModeWait)
+		job := p.add(lockertest.EveryMinute(), 100*time.Second, waits)
+		f.UntilMinute(2.25)
+		p.add(lockertest.EveryMinute(), 0, waits, gocron.WithIdentifier(job.ID()))
+		f.UntilMinute(3.5)
+		f.WantRunsAfter(170*time.Second, 3*time.Minute)
+	})
+}
+
+func TestGocronsQueueStaysBoundedInAnOutage(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a", gocron.WithLimitConcurrentJobs(1, gocron.LimitModeWait))
+		const jobs = 5
+		for _, name := range lockertest.Names(jobs) {
+			p.Job(name, gocron.DurationJob(5*time.Second), time.Second, 0)
+		}
+		f.Cut(p.Client)
+		p.add(immediately(), 0)
+		f.CutBetween(0, 10, p.Client)
+		if got, most := p.JobsWaitingInQueue(), 10*jobs; got > most {
+			f.Errorf("%d calls are queued, want at most %d", got, most)
+		}
+		f.UntilMinute(11.01)
+		if got := f.Record.Runs("job"); len(got) != 1 {
+			f.Errorf("the immediate job has the runs %v, want one", got)
+		}
+	})
+}
+
+func TestRunNowFailsWhileTooManyCallsWait(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a", gocron.WithLimitConcurrentJobs(1, gocron.LimitModeWait))
+		job := p.add(lockertest.EveryHour(), 0)
+		f.Cut(p.Client)
+		for range 1000 {
+			f.Must(job.RunNow())
+		}
+		synctest.Wait()
+		if err := job.RunNow(); !errors.Is(err, gocron.ErrSchedulerBusy) {
+			f.Errorf("got %v, want ErrSchedulerBusy", err)
+		}
+	})
+}
+
+func TestRemindersOfOneNameEachRunOrAreReported(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		a, b := f.program("a"), f.program("b")
+		for _, at := range []time.Duration{5 * time.Minute, time.Minute, 70 * time.Second} {
+			a.add(f.oneTimeAt(at), time.Minute)
+			b.add(f.oneTimeAt(at), time.Minute)
+		}
+		f.UntilMinute(4)
+		a.wantNoWarning()
+		_, err := a.NewJob(f.oneTimeAt(5*time.Minute), emptyTask(), gocron.WithName("job"))
+		f.wantRemedy(err, "WithName")
+		f.CutBetween(4.9, 6, a.Client, b.Client)
+		f.UntilMinute(8)
+		f.WantRunsAfter(0, time.Minute, 2*time.Minute)
+		f.WantReports("5 missed")
+	})
+}
+
+func TestAOneTimeJobThatStopJobsLeavesOutIsReported(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a")
+		p.add(f.oneTimeAt(5*time.Minute), 0)
+		f.Must(p.StopJobs())
+		f.UntilMinute(7)
+		p.Start()
+		f.UntilMinute(8)
+		f.WantReports("5 missed")
+	})
+}
+
+func TestAFirstIntervalThatIsOlderThanTheNodesIsReported(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		f.restartEmpty(12 * time.Minute)
+		f.program("a").add(gocron.DurationJob(10*time.Minute), 0,
+			gocron.WithStartAt(gocron.WithStartDateTime(f.At(18*time.Minute))))
+		f.UntilMinute(25)
+		f.WantReports("10 lost")
+	})
+}
+
+func TestLikelyMistakesGetOneWarningEach(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a")
+		f.Nodes.StepClock(p.Client, 40*time.Second)
+		task := emptyTask()
+		for range 3 {
+			s, err := p.Locker.NewScheduler(gocron.WithLocation(time.UTC))
+			f.Must(err)
+			defer s.Shutdown()
+			_, err = s.NewJob(lockertest.EveryHour(), task)
+			f.Must(err)
+			s.Start()
+		}
+		f.UntilMinute(3)
+		p.wantWarning("clock differs")
+		for _, text := range []string{"change with each build", "two schedulers"} {
+			if got := p.log.Lines(text); len(got) != 1 {
+				f.Errorf("got %q, want one line with %q", got, text)
+			}
+		}
+	})
+}
