@@ -41,6 +41,7 @@ type entry struct {
 	Contended    bool // for kindFailed: another client held the lock
 	Direct       bool // for kindEnded: Unlock sent its own request
 	Call, Return int64
+	Error        string `json:",omitempty"` // of a failed attempt that was not contended
 }
 
 // A lockState is the state of the lock in the model.
@@ -187,6 +188,16 @@ func (t tally) String() string {
 	return fmt.Sprintf("%d operations, %d of %d attempts contended, %d hand-offs,"+
 		" %d direct unlocks, %d faults",
 		t.operations, t.contended, t.attempts, t.handoffs, t.direct, t.faults)
+}
+
+// lastError returns the last error of an attempt that was not contended, or "".
+func (h *history) lastError() string {
+	for _, e := range slices.Backward(h.entries) {
+		if e.Error != "" {
+			return e.Error
+		}
+	}
+	return ""
 }
 
 // parseHistory builds a history from lines such as "1 acquire 7 10-20": client, kind, token,

@@ -23,25 +23,25 @@ import (
 
 // This file records histories while it injects random faults.
 
-// historyTTL is short, so that a history has many events. A node may take a quarter of it to
-// answer.
-const historyTTL = 800 * time.Millisecond
+// historyTTL sets the pace of the workers and of the faults. A node may take a quarter of it to
+// answer. If it is much shorter, the workers on a busy machine only time out and connect again.
+const historyTTL = 2 * time.Second
 
-// historyTimeout limits one history. Recording can take long on a busy machine, or if a majority
-// repeatedly restarts empty.
-const historyTimeout = 2 * time.Minute
+// progressTimeout limits the wait for events while no fault is in effect.
+const progressTimeout = 2 * time.Minute
 
 // The minimum content of a history. With less, a legal history would prove nothing.
 const (
 	minOperations = 1000
 	minHandoffs   = 20
-	minFaults     = 5
 	minContended  = 0.3
 )
 
-func (t tally) isMeaningful() bool {
-	return t.operations >= minOperations && t.handoffs >= minHandoffs &&
-		t.faults >= minFaults && float64(t.contended) >= minContended*float64(t.attempts)
+// hasShare reports whether a history has this share of the minimum content.
+func (t tally) hasShare(share float64) bool {
+	return float64(t.operations) >= share*minOperations &&
+		float64(t.handoffs) >= share*minHandoffs &&
+		float64(t.contended) >= share*minContended*float64(t.attempts)
 }
 
 // A historyRunner has the nodes and the worker processes. Each worker has its own proxies.
@@ -100,7 +100,7 @@ var faultTypes = []faultType{
 		healWorkerProxies},
 	{"a process has a slow network",
 		onWorkerProxies(5, func(p *Proxy) error {
-			return p.Slow(60*time.Millisecond, 40*time.Millisecond)
+			return p.Slow(150*time.Millisecond, 100*time.Millisecond)
 		}), healWorkerProxies},
 	{"a process loses all connections", func(r *historyRunner, _, process int) error {
 		var errs []error
@@ -129,9 +129,9 @@ var clockFaults = []faultType{
 	{"the last node's clock stepped an hour ahead, then corrected",
 		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(time.Hour) },
 		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(-time.Hour) }},
-	{"the last node's clock stepped back by a second, then corrected",
-		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(-time.Second) },
-		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(time.Second) }},
+	{"the last node's clock stepped back by more than a TTL, then corrected",
+		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(-3 * time.Second) },
+		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(3 * time.Second) }},
 }
 
 // onConsecutive calls do for at most count consecutive items, starting at first.
@@ -186,6 +186,27 @@ func (r *historyRunner) pause(minPause, maxPause time.Duration) {
 	time.Sleep(minPause + time.Duration(r.random.Int64N(int64(maxPause-minPause))))
 }
 
+// injectAll injects each type of fault once, and reports whether the history has its minimum
+// content. Faults come in pairs, so that the second meets the recovery from the first. After each
+// pair the workers get time for its share of the content, which takes longer on a busy machine.
+func (r *historyRunner) injectAll() (meaningful bool) {
+	r.Helper()
+	for pair := range slices.Chunk(r.random.Perm(len(r.faults)), 2) {
+		for _, i := range pair {
+			r.inject(r.faults[i])
+		}
+		share := float64(len(r.history.faults)) / float64(len(r.faults))
+		reached := r.eventually(progressTimeout, func() bool {
+			r.history.entries = r.group.Events(nil)
+			return r.history.tally().hasShare(share)
+		})
+		if !reached {
+			return false
+		}
+	}
+	return true
+}
+
 // record produces one history, and reports whether it became meaningful. The events of stopping
 // workers do not count for that, because they can lower the share of contended attempts again.
 func (r *historyRunner) record(number int) (h *history, meaningful bool) {
@@ -196,12 +217,7 @@ func (r *historyRunner) record(number int) (h *history, meaningful bool) {
 	for i := range processes {
 		r.spawn(i)
 	}
-	order := r.random.Perm(len(r.faults))
-	for i, end := 0, time.Now().Add(historyTimeout); !meaningful && time.Now().Before(end); i++ {
-		r.inject(r.faults[order[i%len(order)]])
-		r.history.entries = r.group.Events(nil)
-		meaningful = r.history.tally().isMeaningful()
-	}
+	meaningful = r.injectAll()
 	var stopping sync.WaitGroup
 	for _, w := range r.workers {
 		stopping.Go(func() { _ = w.Stop(10 * time.Second) }) // a slow worker is killed
@@ -213,11 +229,12 @@ func (r *historyRunner) record(number int) (h *history, meaningful bool) {
 	return &r.history, meaningful
 }
 
-// TestHistories checks QUORUMLOCK_HISTORIES histories (6 by default). The seed is QUORUMLOCK_SEED,
-// or random. The visualization of an illegal history is kept. The test is not parallel, because
-// other tests would cause more timeouts than locks.
+// TestHistories checks QUORUMLOCK_HISTORIES histories (6 by default) of the seed QUORUMLOCK_SEED
+// (random by default). Under -short the default is one history of a fixed seed. The visualization
+// of an illegal history is kept. The test is not parallel, because other tests would cause more
+// timeouts than locks.
 func TestHistories(t *testing.T) {
-	count := uintFromEnv(t, "QUORUMLOCK_HISTORIES", long.Size[uint64](6, 2))
+	count := uintFromEnv(t, "QUORUMLOCK_HISTORIES", long.Size[uint64](6, 1))
 	checkHistories(newFixture(t, 5, WithClock(), persistent), count,
 		slices.Concat(faultTypes, clockFaults))
 }
@@ -234,7 +251,7 @@ func TestHistoriesOnOneNode(t *testing.T) {
 // checkHistories records and checks count histories, and returns the sum of their tallies.
 func checkHistories(f *fixture, count uint64, faults []faultType) (sum tally) {
 	t := f.T
-	seed := uintFromEnv(t, "QUORUMLOCK_SEED", rand.Uint64()>>1)
+	seed := uintFromEnv(t, "QUORUMLOCK_SEED", long.Size(rand.Uint64()>>1, 1))
 	t.Logf("QUORUMLOCK_SEED=%d", seed)
 	r := &historyRunner{fixture: f, faults: faults, random: rand.New(rand.NewPCG(seed, 0))}
 	r.admittedClient(redlock.Config{TTL: historyTTL})
@@ -253,7 +270,8 @@ func checkHistories(f *fixture, count uint64, faults []faultType) (sum tally) {
 			t.Fatalf("history %d of seed %d: porcupine says %v; see %s", i, seed, result, htmlPath)
 		}
 		if !meaningful {
-			t.Errorf("history %d has too few events to be meaningful: %v", i, got)
+			t.Fatalf("history %d has too few events after %q; the last error was: %s",
+				i, h.faults[len(h.faults)-1].name, h.lastError())
 		}
 		sum.operations += got.operations
 		sum.attempts += got.attempts

@@ -95,10 +95,12 @@ func (c *recordingClient) step(ctx context.Context) {
 	e.Return = monotonic.Now()
 	if err != nil {
 		e.Kind, e.Contended = kindFailed, errors.Is(err, redlock.ErrHeld)
-		c.write(e)
 		if e.Contended {
+			c.write(e)
 			c.idle(ctx, c.ttl/20)
 		} else { // no quorum: wait, or it would fail thousands of times
+			e.Error = err.Error()
+			c.write(e)
 			c.idle(ctx, c.ttl)
 		}
 		return
