@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/internal/testing/replicaproc"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -20,12 +22,13 @@ const readmePeriod = 30 * time.Second
 
 var readmeRun = regexp.MustCompile(`(?m)^(.*) sending the newsletter$`)
 
-// The program runs as three processes on three nodes. Its leader is killed just before a tick, and a
-// node just before the next one.
+// The program runs as three processes on three nodes. Its leader is killed with a lease that
+// outlasts the next tick, which another replica must then take over. A node is killed before the
+// tick after that.
 func TestTheReadmesElectorRunsEachTickOnce(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 3)
-	f.admittedClient(redlock.Config{TTL: redlock.DefaultTTL, Prefix: "shop:"}) // as in the program
+	client := f.admittedClient(redlock.Config{TTL: redlock.DefaultTTL, Prefix: "shop:"})
 	var group *replicaproc.TestGroup[struct{}]
 	record := func() *ticktest.Record { return readmeRuns(f, group.Replicas()) }
 	group = replicaproc.ForTest[struct{}](t, record)
@@ -35,26 +38,51 @@ func TestTheReadmesElectorRunsEachTickOnce(t *testing.T) {
 		cmd.Env = []string{"TZ=UTC"}
 		r, err := group.Start(fmt.Sprint("replica-", i), cmd)
 		f.must(err)
-		replicas[r.Name] = r
+		replicas[fmt.Sprint(r.PID())] = r
 		f.waitFor(time.Minute, "the start",
 			func() bool { return strings.Contains(r.Log(), " started\n") })
 	}
-	first := time.Now().Truncate(readmePeriod).Add(readmePeriod)
-	ticks := []time.Time{first, first.Add(readmePeriod), first.Add(2 * readmePeriod)}
-	f.waitFor(2*readmePeriod, "the first run",
-		func() bool { return len(record().Missed("", ticks[:1])) == 0 })
-	time.Sleep(time.Until(ticks[1].Add(-2 * time.Second)))
-	for _, run := range record().Runs("") {
-		if run.At.Equal(first) {
-			f.must(replicas[run.Replica].Kill())
-		}
+	awaitRun := func(tick time.Time) {
+		f.waitFor(3*readmePeriod, fmt.Sprint("a replica runs the tick of ", tick),
+			func() bool { return len(record().Missed("", []time.Time{tick})) == 0 })
 	}
-	time.Sleep(time.Until(ticks[2].Add(-2 * time.Second)))
+	first := nextReadmeTick()
+	awaitRun(first)
+
+	leader, tick := awaitLeaseBeyondTick(f, client)
+	_, pid, _ := strings.Cut(leader, ":") // the default identity is host:pid
+	f.must(replicas[pid].Kill())
+	awaitRun(tick)
+
+	_, tick = awaitLeaseBeyondTick(f, client)
 	f.must(f.Nodes[0].Kill())
-	time.Sleep(time.Until(ticks[2].Add(readmePeriod - time.Second))) // a second run could be late
+	last := tick.Add(readmePeriod) // until then, a standby could still repeat the tick
+	awaitRun(last)
+	ticks := ticktest.Every(readmePeriod, first, last)
 	if missed := record().Missed("", ticks); len(missed) > 0 {
 		t.Errorf("of the ticks %v, %v did not run", ticks, missed)
 	}
+}
+
+func nextReadmeTick() time.Time { return time.Now().Truncate(readmePeriod).Add(readmePeriod) }
+
+// awaitLeaseBeyondTick waits for the renewal that extends the leader's lease beyond the next tick,
+// on all nodes. It returns the leader's identity, and that tick. If it sees the renewal late, it
+// waits for another tick, because a fault during the start of a run may cost that run.
+func awaitLeaseBeyondTick(f *fixture, c *redlock.Client) (leader string, tick time.Time) {
+	f.Helper()
+	f.waitFor(4*readmePeriod, "the lease outlasts the next tick", func() bool {
+		tick = nextReadmeTick()
+		if time.Until(tick) > redlock.DefaultTTL {
+			return false
+		}
+		lease, err := sealed.Open(c).Inspect(f.Context(), keyspace.Lease, "cron")
+		leader = lease.Holder
+		left := time.Until(tick)
+		onAllNodes := err == nil && lease.Votes == lease.Nodes
+		return onAllNodes && lease.Remaining > left && left > redlock.DefaultTTL/2
+	})
+	return leader, tick
 }
 
 // readmeRuns returns the runs in the replicas' logs.
