@@ -20,62 +20,42 @@ const (
 
 	// A run may start this long after its row was changed; see docs/guarantees.md.
 	staleFor = 10 * time.Second
+
+	reminderGap  = 150 * time.Millisecond // between the times of two reminders
+	reminderLead = 20 * time.Second       // at least, from the request for a reminder to its time
+	outage       = time.Minute            // of the database, at least
 )
 
-// 1,000 reminders are due within 150 s of faults. The test takes four minutes, mostly waiting, and
-// is part of make integration SUITE=change.
+// 1,000 reminders are due during faults. They are added in three batches, and each batch's faults
+// begin once it is being sent, so a slow machine cannot move a fault out of the traffic. The test
+// takes four minutes, mostly waiting, and is part of make integration SUITE=change.
 func TestRemindersAreSentOnceAndReportsAtMostOnce(t *testing.T) {
 	t.Parallel()
 	s := newScene(t)
 	s.sendBadRequests()
 	s.keepReminders()
-
-	start := time.Now().Add(20 * time.Second).Truncate(time.Second).UTC()
-	after := func(seconds int) time.Time { return start.Add(time.Duration(seconds) * time.Second) }
-	until := func(seconds int) { time.Sleep(time.Until(after(seconds))) }
-	owed := map[string]time.Time{}    // the tick of a job that must run or be reported
-	changed := map[string]time.Time{} // when a job lost all its other times
-	for i := range 1000 {
-		job := fmt.Sprint("reminder:acme:", i)
-		owed[job] = after(i * 150 / 1000)
-		s.send("PUT", job, "due="+owed[job].Format(time.RFC3339)+"&title="+[]string{"stays", "goes"}[i%2])
-	}
+	owed := map[string]time.Time{} // the tick of a job that must run or be reported
+	reminders := &reminderStream{scene: s, owed: owed}
 	for i := range 10 {
 		for _, kind := range []string{"kept", "edited", "deleted"} {
 			s.send("PUT", fmt.Sprint("report:", kind, ":", i), "crontab=* * * * *&zone=UTC")
 		}
-		s.send("PUT", fmt.Sprint("reminder:deleted:", i), "due="+after(140).Format(time.RFC3339))
+		due := time.Now().Add(160 * time.Second).UTC()
+		s.send("PUT", fmt.Sprint("reminder:deleted:", i), "due="+due.Format(time.RFC3339))
 	}
 
-	until(5)
-	india := time.Now().UTC().Add(95*time.Second + 5*time.Hour + 30*time.Minute) // in 95 s
-	for i := range 10 {
-		job := fmt.Sprint("report:edited:", i)
-		owed[job] = s.send("PUT", job, india.Format("crontab=4 15 * * *")+"&zone=Asia/Kolkata").Next[0]
-		changed[job] = time.Now()
-		for _, kind := range []string{"report", "reminder"} {
-			job := fmt.Sprint(kind, ":deleted:", i)
-			s.send("DELETE", job, "")
-			changed[job] = time.Now()
-		}
-	}
-	until(10)
+	reminders.startBatch(350)
+	changed := s.editAndDelete(owed)
 	s.check(s.redis.Restart(true))
 	s.deploy()
-	until(55)
+
+	reminders.startBatch(500)
 	s.killDuringRun()
-	until(60)
-	s.database.Stop()
-	down := time.Now()
-	until(90)
-	s.kill(s.replicas[0]) // its successor starts without a database
-	time.Sleep(time.Until(down.Add(time.Minute)))
-	s.check(s.database.Start(t.Context()))
-	until(123)
+	s.interruptDatabase()
 	s.check(s.redis.Restart(false))
-	until(140)
+
+	reminders.startBatch(150)
 	s.killDuringRun()
-	until(150)
 
 	// The reports that were kept have survived everything if their next tick runs.
 	for i := range 10 {
@@ -85,6 +65,66 @@ func TestRemindersAreSentOnceAndReportsAtMostOnce(t *testing.T) {
 	s.await("ticks to run or be reported", func() bool { return len(s.outcomes(owed)[silent]) == 0 })
 	s.judge(owed, changed)
 	s.judgeCommits()
+}
+
+// A reminderStream adds reminders that are due one after another.
+type reminderStream struct {
+	scene   *scene
+	owed    map[string]time.Time // gets the time of each reminder
+	added   int
+	lastDue time.Time
+}
+
+// startBatch adds reminders, and waits until the first of them has been sent.
+func (r *reminderStream) startBatch(size int) {
+	first := r.add()
+	for range size - 1 {
+		r.add()
+	}
+	r.scene.await(first, func() bool { return r.scene.count("inbox WHERE job = $1", first) > 0 })
+}
+
+func (r *reminderStream) add() (job string) {
+	r.lastDue = r.lastDue.Add(reminderGap)
+	if earliest := time.Now().Add(reminderLead); r.lastDue.Before(earliest) {
+		r.lastDue = earliest
+	}
+	job = fmt.Sprint("reminder:acme:", r.added)
+	title := []string{"stays", "goes"}[r.added%2]
+	r.added++
+	r.owed[job] = r.lastDue.Truncate(time.Second).UTC()
+	r.scene.send("PUT", job, "due="+r.owed[job].Format(time.RFC3339)+"&title="+title)
+	return job
+}
+
+// editAndDelete changes the jobs that are named for that, and adds the new ticks to owed. It
+// returns the time at which each job lost all its other times.
+func (s *scene) editAndDelete(owed map[string]time.Time) (changed map[string]time.Time) {
+	changed = map[string]time.Time{}
+	for i := range 10 {
+		india := time.Now().UTC().Add(95*time.Second + 5*time.Hour + 30*time.Minute) // in 95 s
+		job := fmt.Sprint("report:edited:", i)
+		owed[job] = s.send("PUT", job, india.Format("crontab=4 15 * * *")+"&zone=Asia/Kolkata").Next[0]
+		changed[job] = time.Now()
+		for _, kind := range []string{"report", "reminder"} {
+			job := fmt.Sprint(kind, ":deleted:", i)
+			s.send("DELETE", job, "")
+			changed[job] = time.Now()
+		}
+	}
+	return changed
+}
+
+// interruptDatabase stops the database for a while, and returns once the replicas begin to catch
+// up. The sleeps only set the length of the fault.
+func (s *scene) interruptDatabase() {
+	s.database.Stop()
+	time.Sleep(outage / 2)
+	s.kill(s.replicas[0]) // its successor starts without a database
+	time.Sleep(outage / 2)
+	before := len(s.lines(sending))
+	s.check(s.database.Start(s.Context()))
+	s.await("a run after the outage", func() bool { return len(s.lines(sending)) > before })
 }
 
 // keepReminders leaves reminders with the title "stays" in the table, so that only the scheduler
