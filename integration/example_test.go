@@ -4,11 +4,14 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 )
 
 // The example has a TestMain of its own, and needs the name of an image that this machine has. This
 // test is not parallel, because the build would slow the nodes of other tests down.
 func TestTheExampleOfAUsersTestPasses(t *testing.T) {
+	long.Test(t)
 	image, err := findImage(t.Context())
 	requireNodes(t, err)
 	cmd := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-race",

@@ -6,11 +6,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 )
 
 // This test is not parallel, because its builds would take CPU from tests whose nodes must answer
 // in time.
 func TestTheExampleServiceRunsAsDeployed(t *testing.T) {
+	long.Test(t)
 	d := deploy(t)
 	one, two, three := d.replica("web-1"), d.replica("web-2"), d.replica("web-3")
 

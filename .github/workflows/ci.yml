@@ -9,31 +9,67 @@ permissions:
   contents: read
 
 jobs:
-  gate:
-    runs-on: ubuntu-24.04 # has Docker with Compose, for the container tests
-    timeout-minutes: 90
+  list:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    outputs:
+      parts: ${{ steps.list.outputs.parts }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - id: list
+        run: echo "parts=$(.ci/run -list | jq -cnR '[inputs]')" >>"$GITHUB_OUTPUT"
+
+  part:
+    name: ${{ matrix.part }}
+    needs: list
+    runs-on: ubuntu-24.04 # has Docker, for the container tests
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.list.outputs.parts) }}
     steps:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # tests build the released versions from their commits
           persist-credentials: false
       - uses: actions/setup-go@v6
+        id: go
         with:
           go-version: "1.26" # the oldest that go.mod allows
-          cache-dependency-path: "**/go.sum"
+          cache: false # all jobs would share one key, but each part compiles with other flags
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/go/pkg/mod
+            ~/.cache/go-build
+            ~/.cache/staticcheck
+          key: ${{ matrix.part }}-${{ steps.go.outputs.go-version }}-${{ hashFiles('**/go.sum') }}
       - name: Install Redis
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends redis-server
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.part }}
       - name: Keep the logs and traces of a failure
         if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: gate
+          name: gate-${{ matrix.part }}
           path: |
             out/*.log
             out/test-failed.*
             /tmp/quorumlock-seed-*.trace
           if-no-files-found: ignore
+
+  gate: # one result for all parts, which a rule for the branch can require
+    needs: part
+    if: always() # a skipped job would count as passed
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    steps:
+      - run: test "$RESULT" = success
+        env:
+          RESULT: ${{ needs.part.result }}
 
   newest:
     name: the newest Go

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/release"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/schedule"
@@ -44,9 +45,10 @@ func (v version) build(t *testing.T) (binary string) {
 func TestReleasedReplicasBesideNewOnesRunNoTickTwice(t *testing.T) {
 	t.Parallel()
 	newer := build(t)
+	oldestAndNewest := []version{releases[0], releases[len(releases)-1]}
 	// These subtests mostly wait. With t.Parallel they would also wait for each other.
 	var all sync.WaitGroup
-	for _, old := range releases {
+	for _, old := range long.Size(releases, oldestAndNewest) {
 		all.Go(func() {
 			t.Run(old.commit, func(t *testing.T) {
 				older := old.build(t)

@@ -52,6 +52,7 @@ func TestMakeTestPrintsAFailureLast(t *testing.T) {
 	for failing, suite := range map[string]string{
 		"-short -p": "quick", "-race -p": "all", "40m -p": "all", "-coverprofile": "all",
 		"40m -cpu 1": "all", "-race -cpu 1": "all", "-race ./proctest": "all",
+		"-race ./...": "race", "40m ./...": "race",
 	} {
 		cmd := exec.CommandContext(t.Context(), "bash", "../../../.ci/test", suite)
 		// The script finds a server and a compiler, so it installs nothing.

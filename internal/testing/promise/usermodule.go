@@ -73,7 +73,7 @@ type Programs struct {
 // checkout.
 func Build(dir string) (Programs, error) {
 	p := Programs{filepath.Join(dir, "user.test"), filepath.Join(dir, "quorumlock")}
-	if err := Go(dir, "test", "-c", "-o", p.Tests, "."); err != nil {
+	if err := Go(dir, "test", "-vet=off", "-c", "-o", p.Tests, "."); err != nil {
 		return p, err
 	}
 	return p, Go(dir, "build", "-o", p.Command, Module+"/redlock/cmd/quorumlock")
