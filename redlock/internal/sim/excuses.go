@@ -10,7 +10,7 @@ import (
 )
 
 // This file recognizes the two rare outcomes of a race that are stated in
-// docs/guarantees.md#limits-of-locks. TestProgress caps the share of the scenarios that have each.
+// docs/limits.md#limits-of-locks. TestProgress caps the share of the scenarios that have each.
 
 // slowNetwork is the slowdown at which the time limit of a call covers only a few round trips.
 const slowNetwork = 300 * time.Millisecond

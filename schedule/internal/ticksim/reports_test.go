@@ -131,7 +131,7 @@ func (c *checker) isBeyondCatchUp(j jobConfig, id tickID, h *tickLog) bool {
 }
 
 // checkUnresolved checks that an unresolved tick has a cause that is stated in
-// docs/guarantees.md#limits-of-reports: its reporter failed, most nodes restarted, or no remaining
+// docs/limits.md#limits-of-reports: its reporter failed, most nodes restarted, or no remaining
 // replica can know that it was due.
 func (c *checker) checkUnresolved(id tickID, h *tickLog) {
 	at := time.UnixMilli(id.at)
