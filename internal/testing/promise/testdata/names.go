@@ -1,6 +1,6 @@
 package main
 
-// All that v0.8.0 exported, with the types it had.
+// All that v0.9.0 exported, with the types it had.
 
 import (
 	context "context"
@@ -29,6 +29,7 @@ import (
 
 var _ time.Duration = redlock.DefaultConnectTimeout
 var _ = redlock.DefaultDriftFactor
+var _ time.Duration = redlock.DefaultMinorityWait
 var _ time.Duration = redlock.DefaultNodeTimeout
 var _ time.Duration = redlock.DefaultTTL
 var _ = redlock.MaxIdentityLen
@@ -41,10 +42,13 @@ var _ schedule.Fate = schedule.FateFailed
 var _ schedule.Fate = schedule.FateGivenUp
 var _ schedule.Fate = schedule.FateLost
 var _ schedule.Fate = schedule.FateMissed
+var _ schedule.Fate = schedule.FateNoResult
 var _ schedule.Fate = schedule.FateOpen
 var _ schedule.Fate = schedule.FatePaused
+var _ schedule.Fate = schedule.FateRunning
 var _ schedule.Fate = schedule.FateRuns
 var _ schedule.Fate = schedule.FateSkipped
+var _ schedule.Fate = schedule.FateSucceeded
 var _ schedule.Fate = schedule.FateTaken
 var _ schedule.Fate = schedule.FateUnknown
 var _ schedule.Overlap = schedule.OverlapAllow
@@ -359,6 +363,7 @@ var _ func(*schedule.InputError) string = (*schedule.InputError).Error
 var _ func(*schedule.InputError) error = (*schedule.InputError).Unwrap
 var _ func(*schedule.Locker, github_com_go_co_op_gocron_v2.Scheduler) error = (*schedule.Locker).Bind
 var _ func(*schedule.Locker, context.Context, string) (github_com_go_co_op_gocron_v2.Lock, error) = (*schedule.Locker).Lock
+var _ func(*schedule.Locker, ...github_com_go_co_op_gocron_v2.SchedulerOption) (github_com_go_co_op_gocron_v2.Scheduler, error) = (*schedule.Locker).NewScheduler
 var _ func(*schedule.Scheduler, string, github_com_go_co_op_gocron_v2.JobDefinition, func(context.Context, schedule.Tick) error, ...schedule.JobOption) (github_com_go_co_op_gocron_v2.Job, error) = (*schedule.Scheduler).Add
 var _ func(*schedule.Scheduler, schedule.Job, int) (schedule.CheckResult, error) = (*schedule.Scheduler).Check
 var _ func(*schedule.Scheduler) []schedule.JobInfo = (*schedule.Scheduler).Jobs
