@@ -8,6 +8,7 @@
 //   - A replica that checks for missed ticks builds a [Snapshot], and asks [DecideLate] and
 //     [DecideAttempt] what to do with each overdue tick.
 //   - The history API, the status page and the command call [MergeJob] for each tick's [Status].
+//     Before an action, they ask that history for a [Finding], which allows for silent nodes.
 //
 // It also decides about an operator's requests ([DecideRequest], [DecideAnswer]), and merges the
 // nodes' control records ([Controls]).

@@ -31,6 +31,18 @@ type JobHistory struct {
 	Conflict script.ScheduleConflict // see mergeConflicts
 
 	BlockedUntil time.Time // see Snapshot.BlockedUntil
+
+	partial *partialRead
+}
+
+// TickAt returns the tick with the given scheduled time.
+func (h JobHistory) TickAt(at time.Time) (TickStatus, bool) {
+	for _, t := range h.Ticks {
+		if t.At.Equal(at) {
+			return t, true
+		}
+	}
+	return TickStatus{}, false
 }
 
 // MergeJob computes the status of a job's ticks from each node's record. A nil entry is a node that
@@ -62,6 +74,7 @@ func mergeRecords(jobs []*script.Job, newest int, requested []int64) JobHistory 
 		BlockedUntil: snapshot.BlockedUntil(),
 		PrunedUpTo:   snapshot.PrunedUpTo(),
 		ReadAt:       timeOf(m.now()),
+		partial:      m.newPartialRead(snapshot),
 	}
 	h.Pause.By = truncate(h.Pause.By)
 	h.Pause.Reason = truncate(h.Pause.Reason)

@@ -18,25 +18,14 @@ func (r Snapshot) Waiting() []time.Time {
 	return r.listed(waitingOf, vote.Majority(len(r.nodes)))
 }
 
-// MayBeWaiting returns the ticks that may wait for a catch-up run, oldest first. No replica has
-// taken them, and a majority lists them, or would if the nodes that did not answer list them too.
-func (r Snapshot) MayBeWaiting() []time.Time {
-	needed := vote.Majority(len(r.nodes))
-	for _, j := range r.nodes {
-		if j == nil {
-			needed--
-		}
-	}
-	return newMerger(r.nodes, MaxTicks, nil).stillWaiting(r.listed(waitingOf, needed))
-}
-
 func waitingOf(j *script.Job) []int64 { return j.Waiting }
 
 // WaitingForRun is like Waiting, for the ticks that wait for the previous run to end.
 func (r Snapshot) WaitingForRun() []time.Time {
-	return r.listed(func(j *script.Job) []int64 { return j.WaitingForRun },
-		vote.Majority(len(r.nodes)))
+	return r.listed(waitingForRunOf, vote.Majority(len(r.nodes)))
 }
+
+func waitingForRunOf(j *script.Job) []int64 { return j.WaitingForRun }
 
 // listed returns the ticks that the needed number of nodes lists, unless they are pruned.
 func (r Snapshot) listed(listOf func(*script.Job) []int64, needed int) (ticks []time.Time) {

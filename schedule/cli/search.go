@@ -133,11 +133,14 @@ func (s *tickSearch) nearest() (near ledger.TickStatus, ok bool) {
 // not know whether a tick was due at that time.
 func (s *tickSearch) describeNoTick() (tickLine, error) {
 	what := s.first.String()
+	_, found := s.history.FindTick(s.first.At)
 	switch {
 	case s.first.At.After(time.Now()):
 		what = "that time is in the future"
 	case s.first.Status == ledger.StatusUnknown && s.first.At.Before(s.history.Since):
 		what = "the history is complete only since " + ticktime.UTC(s.history.Since)
+	case found == ledger.Undecided:
+		what = ledger.ErrUndecided.Error()
 	case s.first.Status == ledger.StatusMissed:
 		what = "either no tick was due then, or no replica ran it"
 	}

@@ -27,7 +27,7 @@ func (v view) buttons(j *job, may func(action string) bool) (all []button) {
 	}
 	add(j.IsPaused(), command.Resume, "Resume")
 	add(j.Running || len(j.cancelable()) > 0, command.Cancel, "Cancel run")
-	add(len(j.Waiting) > 0 && !j.removed, command.Drop, "Drop waiting ticks")
+	add(len(j.MayBeWaiting()) > 0 && !j.removed, command.Drop, "Drop waiting ticks")
 	all = append(all, v.owedButtons(j, may)...)
 	add(!j.removed && !j.isInArrears(v.now), command.Run, "Run now")
 	add(!j.IsPaused() && !j.removed, command.Pause, "Pause")
@@ -105,7 +105,7 @@ func (v view) usualConfirmation(j *job, c command.Command) dialog {
 			d.Facts = []*message{{State: "paused", What: "It " + v.pausedSince(j), Why: j.pauseReason()}}
 		}
 		d.Facts = append(d.Facts, v.backlogFacts(j)...)
-		if len(j.Waiting) > 0 {
+		if j.HasBacklog() != ledger.No {
 			d.Effects = append(d.Effects, "The waiting ticks start at once, unless you drop them first.")
 		}
 	case command.Drop:
@@ -137,6 +137,9 @@ func (v view) usualConfirmation(j *job, c command.Command) dialog {
 
 // rerunConfirmation asks whether to rerun a tick, or says that it cannot be rerun.
 func (v view) rerunConfirmation(j *job, c command.Command) dialog {
+	if _, found := j.FindTick(c.At); found == ledger.Undecided {
+		return v.failure(c, ledger.ErrUndecided)
+	}
 	t, found := j.TickAt(c.At)
 	if !found {
 		return v.failure(c, schedule.ErrUnknownTick)
@@ -175,6 +178,9 @@ func (v view) failure(c command.Command, err error) dialog {
 		fact.What = "Another run has taken the tick. See the job's history"
 	case errors.Is(err, schedule.ErrUnknownTick):
 		fact.What = "The job's history has no tick at that time"
+	case errors.Is(err, ledger.ErrUndecided):
+		fact.What = "Too few nodes show the tick"
+		fact.Why = "Try again when all nodes answer."
 	case errors.Is(err, schedule.ErrUnknownJob):
 		fact.What = "The nodes do not know the job"
 	case errors.Is(err, schedule.ErrNotRunning):
@@ -213,7 +219,7 @@ func (v view) result(j *job, query url.Values) *message {
 		return &message{State: "paused", What: "The pause is recorded"}
 	case did == command.Resume && !j.IsPaused():
 		return &message{State: successClass, What: "The job is resumed"}
-	case did == command.Drop && len(j.Waiting) == 0:
+	case did == command.Drop && j.HasBacklog() == ledger.No:
 		return &message{State: successClass, What: "No tick is waiting for catch-up any more"}
 	case did == command.Skip && j.ExactlyOnce && (!j.owes() || j.Owed.After(at)):
 		return &message{State: successClass,
@@ -240,9 +246,7 @@ func cancelOutcome(j *job, at time.Time) *message {
 			Why: "The run on " + runner(runs[i]) + " has not ended yet." +
 				" If it ignores its context, restart that replica."}
 	}
-	isUndecided := func(t ledger.TickStatus) bool {
-		return t.Status == ledger.StatusUnknown && t.Replica != "" && hadStarted(t)
-	}
+	isUndecided := func(t ledger.TickStatus) bool { return t.IsRunUndecided() && hadStarted(t) }
 	if slices.ContainsFunc(j.Recent, isUndecided) {
 		return &message{State: "open", What: recorded,
 			Why: "Too few nodes show whether the run has ended."}

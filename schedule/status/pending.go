@@ -69,8 +69,12 @@ func (v view) waitingTicks(j *job) string {
 
 // backlogFacts describes the waiting ticks on a confirmation page.
 func (v view) backlogFacts(j *job) []*message {
-	if len(j.Waiting) == 0 {
+	switch j.HasBacklog() {
+	case ledger.No:
 		return nil
+	case ledger.Undecided:
+		return []*message{{State: "unknown",
+			What: "Too few nodes show whether ticks are waiting for catch-up"}}
 	}
 	return []*message{{State: "waiting", What: "It has " + v.waitingTicks(j)}}
 }

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -21,7 +23,7 @@ func TestDropReturnsTicksWhoseCommitWasInProgress(t *testing.T) {
 		a, _, _ := withBacklog(f)
 		operator := f.replica("operator")
 		f.nodes[2].Faults().Down(true)
-		a.links[1].Faults().DelayRequests(func() time.Duration { return 300 * time.Millisecond })
+		a.links[1].Faults().DelayRequests(fakenode.Fixed(300 * time.Millisecond))
 		ticks, err := schedule.DropCatchUp(f.Context(), operator.client, "sync")
 		if len(ticks) != 6 || err != nil {
 			f.Errorf("got %v and %v, want the 6 waiting ticks", ticks, err)
@@ -29,21 +31,63 @@ func TestDropReturnsTicksWhoseCommitWasInProgress(t *testing.T) {
 	})
 }
 
-// As in rolling maintenance, node 1 is down while the replica lists the waiting ticks, and node 2 is
-// down afterwards.
+// withBacklogOnOneNode is like withBacklog. As in rolling maintenance, node 1 is down while the
+// replica lists the waiting ticks, and node 2 is down afterwards.
+func withBacklogOnOneNode(f *fixture) (a *replica, runs *atomic.Int32) {
+	time.AfterFunc(61*time.Minute, func() { f.nodes[1].Faults().Down(true) })
+	a, _, runs = withBacklog(f)
+	f.nodes[1].Faults().Down(false)
+	time.Sleep(20 * time.Second)
+	f.nodes[2].Faults().Down(true)
+	return a, runs
+}
+
 func TestDropFindsTicksThatOneNodeLists(t *testing.T) {
 	inBubble(t, func(f *fixture) {
-		time.AfterFunc(61*time.Minute, func() { f.nodes[1].Faults().Down(true) })
-		a, _, runs := withBacklog(f)
-		f.nodes[1].Faults().Down(false)
-		time.Sleep(20 * time.Second)
-		f.nodes[2].Faults().Down(true)
+		a, runs := withBacklogOnOneNode(f)
 		ticks, err := schedule.DropCatchUp(f.Context(), a.client, "sync")
 		must(f, schedule.Resume(f.Context(), a.client, "sync"))
 		f.until("01:09:00")
 		if len(ticks) != 6 || err != nil || runs.Load() != 0 {
 			f.Errorf("got %d ticks, %v and %d catch-up runs, want 6 ticks and no run", len(ticks), err,
 				runs.Load())
+		}
+	})
+}
+
+func TestPageDoesNotDenyTicksThatOneNodeLists(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a, _ := withBacklogOnOneNode(f)
+		page := controls(a)
+		const rerun = "do=rerun&at=2000-01-01T00:10:00Z"
+		get(f, page, "/?job=sync&did=drop").has("do=drop").lacks("No tick is waiting")
+		get(f, page, "/?job=sync&do=drop").says("Too few nodes show whether ticks", "Drop them")
+		get(f, page, "/?job=sync&"+rerun).says("Too few nodes show the tick")
+		post(f, page, rerun).says("Nothing was changed", "Too few nodes show the tick")
+		post(f, page, "do=rerun&at=2000-01-01T00:11:00Z").says("has no tick at that time")
+	})
+}
+
+// Node 0 is down during the catch-up, and keeps its list of waiting ticks. Node 1 then loses the
+// records of the runs.
+func TestRunsThatOnlyASilentNodeHasAreNeitherDroppedNorUnknown(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a, _, runs := withBacklog(f)
+		f.nodes[0].Faults().Down(true)
+		must(f, schedule.Resume(f.Context(), a.client, "sync"))
+		f.until("01:05:00")
+		f.nodes[0].Faults().Down(false)
+		f.until("01:05:20")
+		f.nodes[1].RestartEmpty()
+		f.until("01:05:50")
+		f.nodes[2].Faults().Down(true)
+		ticks, err := schedule.DropCatchUp(f.Context(), a.client, "sync")
+		if len(ticks) != 0 || runs.Load() != 6 {
+			f.Errorf("got %d ticks and %v after %d runs, want none after 6", len(ticks), err, runs.Load())
+		}
+		_, err = schedule.Rerun(f.Context(), a.client, "sync", time.Now().Truncate(time.Hour))
+		if !errors.Is(err, redlock.ErrNoQuorum) {
+			f.Errorf("Rerun returned %v, want ErrNoQuorum", err)
 		}
 	})
 }

@@ -88,15 +88,5 @@ func (h *History) failuresToKeep(latest ledger.JobHistory) []ledger.TickStatus {
 // IsErased reports whether only this replica's memory still has a tick.
 func (h *History) IsErased(t ledger.TickStatus) bool { return slices.Contains(h.erased, t) }
 
-// TickAt returns the tick with the given scheduled time.
-func (h *History) TickAt(at time.Time) (ledger.TickStatus, bool) {
-	for _, t := range h.Ticks {
-		if t.At.Equal(at) {
-			return t, true
-		}
-	}
-	return ledger.TickStatus{}, false
-}
-
 // IsPaused reports whether the job is paused.
 func (h *History) IsPaused() bool { return h.Pause.Pause().InForce() }

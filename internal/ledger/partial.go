@@ -1,0 +1,136 @@
+package ledger
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// A read is partial if a node did not answer. What the other nodes lack may then still be true, so
+// an operator's action asks the questions in this file, and does not judge the ticks by itself.
+
+// A Finding answers a question about a job's history.
+type Finding uint8
+
+// The findings.
+const (
+	Undecided Finding = iota // the answer depends on nodes that did not answer
+	Yes
+	No
+)
+
+// ErrUndecided is the cause of refusing a tick for which FindTick returns Undecided.
+var ErrUndecided = errors.New("too few nodes show the tick; try again when all nodes answer")
+
+// A partialRead holds what a read leaves open. It is nil if all nodes have answered.
+type partialRead struct {
+	needed int     // this many nodes are a majority together with the silent ones
+	starts []int64 // when the dataset of each node that answered began, in ms
+
+	// The ticks that the needed number of nodes lists, and that none shows as taken.
+	waiting, waitingForRun []time.Time
+	// untaken are those of waiting for which a majority has data, so no replica has run them.
+	untaken []time.Time
+}
+
+func (m *merger) newPartialRead(r Snapshot) *partialRead {
+	if !slices.Contains(r.nodes, nil) {
+		return nil
+	}
+	p := &partialRead{needed: vote.Majority(len(r.nodes))}
+	for _, j := range r.nodes {
+		if j == nil {
+			p.needed--
+		} else {
+			p.starts = append(p.starts, j.Since.Milliseconds())
+		}
+	}
+	p.waiting = m.stillWaiting(r.listed(waitingOf, p.needed))
+	p.waitingForRun = m.stillWaiting(r.listed(waitingForRunOf, p.needed))
+	for _, at := range p.waiting {
+		if m.status(at.UnixMilli()).Status != StatusUnknown {
+			p.untaken = append(p.untaken, at)
+		}
+	}
+	return p
+}
+
+// mayHide reports whether a majority may have stored a tick of which the read has no record.
+func (p *partialRead) mayHide(at time.Time) bool {
+	restarted := 0
+	for _, start := range p.starts {
+		if start >= at.UnixMilli() {
+			restarted++
+		}
+	}
+	return restarted >= p.needed || hasTime(p.waiting, at) || hasTime(p.waitingForRun, at)
+}
+
+func hasTime(times []time.Time, at time.Time) bool { return slices.ContainsFunc(times, at.Equal) }
+
+// FindTick says whether the history has a tick at a time, with a known status.
+func (h JobHistory) FindTick(at time.Time) (TickStatus, Finding) {
+	t, _ := h.TickAt(at)
+	// Any requested time without a record appears missed or open, even if it is not in the schedule.
+	recorded := t.IsTick() || t.WaitsForRun || hasTime(h.Waiting, at)
+	switch {
+	case recorded && t.Status != StatusUnknown:
+		return t, Yes
+	case h.partial == nil:
+		return t, No
+	case recorded, at.After(h.PrunedUpTo) && h.partial.mayHide(at):
+		return t, Undecided
+	}
+	return t, No
+}
+
+// MayBeWaiting is like Waiting, but assumes that the nodes that did not answer list each tick.
+func (h JobHistory) MayBeWaiting() []time.Time {
+	if h.partial == nil {
+		return h.Waiting
+	}
+	return h.partial.waiting
+}
+
+// HasBacklog says whether any tick waits for a catch-up run.
+func (h JobHistory) HasBacklog() Finding {
+	switch {
+	case len(h.Waiting) > 0:
+		return Yes
+	case h.partial == nil:
+		return No
+	case h.partial.needed <= 0, len(h.partial.waiting) > 0:
+		return Undecided
+	}
+	return No
+}
+
+// WasDropped says whether a replica has dropped a tick of before.MayBeWaiting since that read. It
+// also returns Undecided while the tick still waits.
+func (h JobHistory) WasDropped(at time.Time, before JobHistory) Finding {
+	t, _ := h.TickAt(at)
+	switch {
+	case hasTime(h.MayBeWaiting(), at):
+		return Undecided
+	case !t.IsTick() && before.showsWaiting(at):
+		return Yes // the nodes keep only the newest records
+	case !t.IsTick():
+		return No // a node that was down during the catch-up had kept its list
+	case t.Status == StatusUnknown:
+		return Undecided // its commit may drop the tick, or start it
+	case t.Status == StatusMissed:
+		return Yes
+	}
+	return No
+}
+
+// showsWaiting reports whether a tick of MayBeWaiting is known not to have run.
+func (h JobHistory) showsWaiting(at time.Time) bool {
+	return h.partial == nil || hasTime(h.Waiting, at) || hasTime(h.partial.untaken, at)
+}
+
+// IsRunUndecided reports whether a replica has claimed the tick, and too few nodes show whether its
+// run has ended.
+func (t TickStatus) IsRunUndecided() bool { return t.Status == StatusUnknown && t.Replica != "" }
