@@ -194,6 +194,9 @@ func TestEditReportsTheMissedTicksThatItRemoves(t *testing.T) {
 	begin := play(set("2,4,6,8 0 * * *"), publish, at(3))
 	move := play(at(7), set("20 0 * * *"))
 	const runs, warning = "02:00 20:00", "warning of 2 from 04:00 to 06:00"
+	bounded := func(bound func(time.Time) JobOption) step { // just after the time of a tick
+		return func(d *database) { d.set("4,6 0 * * *", late, bound(d.at(4*time.Minute+second/3))) }
+	}
 	cancel := play(remind(4*time.Minute), publish, at(3), (*database).delete)
 	playAll(t, []story{
 		{"no replica is up", play(begin, stop, move, at(9), start), runs, warning},
@@ -251,6 +254,14 @@ func TestEditReportsTheMissedTicksThatItRemoves(t *testing.T) {
 			play(cancel, at(5), stop, move, start), "20:00", ""},
 		{"a reminder that ran is not reported",
 			play(remind(2*time.Minute+second/2), publish, at(3), stop, move, start), runs, ""},
+		{"a time just before the start is not reported",
+			play(bounded(WithStartAt), publish, move, publish), "06:00 20:00", ""},
+		{"a time just before the start is not inherited by a replica that had the schedule",
+			play(bounded(WithStartAt), publish, at(7), set("4,20 0 * * *"), publish, at(21),
+				(*database).delete), "06:00 20:00", ""},
+		{"a tick just before the stop is reported",
+			play(bounded(WithStopAt), publish, at(3), cut, at(4.2), set("20 0 * * *"), load, at(9), heal),
+			"20:00", "4 missed"},
 		{"ticks that ran are not reported", play(begin, move), "02:00 04:00 06:00 20:00", ""},
 		{"without Since there is no warning",
 			play(begin, stop, move, noSince, at(9), start), runs, ""},

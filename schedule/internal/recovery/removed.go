@@ -37,11 +37,14 @@ func (l *lineage) withRemovedTicks(
 	oldest := clock.Later(j.state.closedBeforeEdit, clock.Later(r.PrunedUpTo(), now.Add(-MaxRowAge)))
 	periods := make(map[int64]bool) // several schedules can have a period, with different offsets
 	for i, f := range slices.Concat(j.Row.confirmedFormer, l.endedBySince()) {
-		other := j.Spec.Other(f.Description)
+		unproven := i >= len(j.Row.confirmedFormer)
+		other := l.others[f.Description]
+		if !unproven {
+			other = j.Spec.Exact(j.Row.formerSpecs[i]) // two of them can have one description
+		}
 		after := clock.Later(time.UnixMilli(f.Since), oldest)
 		until := time.UnixMilli(f.Until)
-		unproven := i >= len(j.Row.confirmedFormer)
-		if unproven && other.HasOneTick() {
+		if unproven && other.HasRoundedTick() {
 			until = until.Add(time.Millisecond - time.Second) // the tick may be later in its second
 		}
 		for _, at := range other.Times(after, until) {
@@ -72,7 +75,7 @@ func (l *lineage) counts(at, from time.Time) bool {
 // isInexact reports whether the tick of a one-time job is recorded later in its second. A
 // description omits the milliseconds.
 func isInexact(r ledger.Snapshot, other spec.Other, at time.Time) bool {
-	return other.HasOneTick() && r.HasTickBetween(at, at.Add(time.Second))
+	return other.HasRoundedTick() && r.HasTickBetween(at, at.Add(time.Second))
 }
 
 // removedTick returns the removed tick at a time.

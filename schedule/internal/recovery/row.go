@@ -12,6 +12,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // MaxRowAge is how far the ticks of a row reach back. The nodes are certain to keep the record of a
@@ -44,6 +45,7 @@ type Row struct {
 
 	confirmedUntil  atomic.Int64            // see Confirm; in ms
 	confirmedFormer []script.FormerSchedule // like former, but each ends with its confirmedUntil
+	formerSpecs     []spec.Spec             // one for each of confirmedFormer
 	// appeared means that this replica saw the row absent or invalid just before this schedule.
 	appeared bool
 
@@ -93,11 +95,24 @@ func (j *Job) adoptFormer(old *Job, added time.Time) {
 	}
 	former.Until = old.Row.confirmedUntil.Load()
 	j.Row.confirmedFormer = withNewest(former, old.Row.confirmedFormer)
+	j.Row.formerSpecs = withNewest(*old.Spec, old.Row.formerSpecs)
+}
+
+// otherSchedule returns the schedule with a description. It is exact if this replica has had it.
+func (j *Job) otherSchedule(description string) spec.Other {
+	if j.Row != nil {
+		for i, f := range j.Row.confirmedFormer {
+			if f.Description == description {
+				return j.Spec.Exact(j.Row.formerSpecs[i])
+			}
+		}
+	}
+	return j.Spec.Other(description)
 }
 
 // withNewest returns a new list that begins with f, and is no longer than that of a node.
-func withNewest(f script.FormerSchedule, older []script.FormerSchedule) []script.FormerSchedule {
-	return append([]script.FormerSchedule{f}, older[:min(len(older), script.MaxFormer-1)]...)
+func withNewest[T any](f T, older []T) []T {
+	return append([]T{f}, older[:min(len(older), script.MaxFormer-1)]...)
 }
 
 // confirmed reports whether the job is known to be current. If not, it asks the source, whose

@@ -22,15 +22,16 @@ var (
 	daysPattern     = regexp.MustCompile(`^every (?:(\d+) )?(day|week|month)s?(?: on (.+))? at (.+)$`)
 )
 
-// An Other is another schedule that a job has had, rebuilt from its description. It says which
-// ticks of the present schedule it shares.
+// An Other is another schedule that a job has had. It says which ticks of the present schedule it
+// shares. One that is rebuilt from its description lacks fractions of a second, and the DST policy.
 type Other struct {
 	Offset time.Duration
 	// SameCalendar means that the schedules differ at most in offset, bounds and white space.
 	SameCalendar bool
 
+	exact  bool          // spec is the schedule itself, and was not rebuilt
 	shift  time.Duration // from a present tick to the other tick of the same period
-	once   time.Time     // the time of a one-time job that has only one, in whole seconds
+	once   time.Time     // the time of a rebuilt one-time job that has only one, in whole seconds
 	bounds Spec          // has only Bounds
 	spec   func() Spec   // built on first use; has no ticks if the description cannot be read
 }
@@ -50,26 +51,39 @@ func (s Spec) Other(description string) Other {
 		spec:         sync.OnceValue(func() Spec { return s.rebuild(parts[1], bounds) })}
 }
 
+// Exact is like Other, for a schedule that the caller still has.
+func (s Spec) Exact(other Spec) Other {
+	o := s.Other(other.Description())
+	o.exact = true
+	o.once = time.Time{}
+	o.bounds.Bounds = other.Bounds
+	o.spec = func() Spec { return other }
+	return o
+}
+
 // Counterpart returns the time that a present tick would have with the other offset.
 func (o Other) Counterpart(at time.Time) time.Time { return at.Add(o.shift) }
 
 // Shares reports whether the other schedule has the counterpart of a present tick.
 func (o Other) Shares(at time.Time) bool {
 	at = o.Counterpart(at)
-	return o.bounds.Includes(at) && (o.SameCalendar || o.spec().Has(at))
+	if o.SameCalendar && !o.exact {
+		return o.bounds.Includes(at)
+	}
+	return o.bounds.Includes(at) && o.spec().Has(at)
 }
 
-// HasOneTick is like Spec.HasOneTick.
-func (o Other) HasOneTick() bool { return !o.once.IsZero() }
+// HasRoundedTick reports whether the schedule has one tick, of which only the second is known.
+func (o Other) HasRoundedTick() bool { return !o.once.IsZero() }
 
 // Times returns the scheduled times in (after, until], oldest first. Of thousands, it returns only
-// the newest. It returns none for a list of several times, or for a shortened description.
+// the newest. It cannot rebuild a list of several times, or a shortened description.
 func (o Other) Times(after, until time.Time) []time.Time {
 	if !after.Before(until) {
 		return nil
 	}
 	times := []time.Time{o.once}
-	if !o.HasOneTick() {
+	if !o.HasRoundedTick() {
 		times = o.spec().PastTimes(after, until).All()
 	}
 	return slices.DeleteFunc(times, func(at time.Time) bool {
