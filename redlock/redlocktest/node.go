@@ -17,15 +17,22 @@ type Node struct {
 	quorum *Quorum
 	fake   *fakenode.Node
 
-	mu    sync.Mutex // guards fresh
-	fresh bool       // never restarted, and never joining
+	mu      sync.Mutex // guards the fields below
+	fresh   bool       // never restarted, and never joining
+	stopped bool
+	arrived []*fakenode.Link // of the clients that were created while the node was stopped
 }
 
 // Name returns the address that errors and Observers show, such as "node-0:6379".
 func (n *Node) Name() string { return n.fake.Name() }
 
 // Stop kills the node. It refuses connections from now on, and messages in flight are lost.
-func (n *Node) Stop() { n.fake.Faults().Down(true) }
+func (n *Node) Stop() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.stopped = true
+	n.fake.Faults().Down(true)
+}
 
 // Start restarts a stopped node with the keys that have not expired. Their locks can be renewed
 // during its quarantine.
@@ -44,10 +51,30 @@ func (n *Node) endFresh() {
 }
 
 func (n *Node) start(process func()) {
-	n.endFresh()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.fresh = false
+	n.stopped = false
 	n.fake.Faults().Down(true) // restarting a running node breaks its connections
 	process()
 	n.fake.Faults().Down(false)
+	for _, link := range n.arrived {
+		link.BreakListeners()
+	}
+	n.arrived = nil
+}
+
+// introduce makes a new client start the node's quarantine as soon as it can, if no other client
+// has. A client checks a real server when it connects, but an in-memory node only after a break.
+func (n *Node) introduce(link *fakenode.Link, prefix string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	switch {
+	case n.stopped:
+		n.arrived = append(n.arrived, link)
+	case n.fake.Hash(prefix + keyspace.Node)["id"] != n.fake.ReplicationID():
+		link.BreakListeners()
+	}
 }
 
 // Delay sets the node's round-trip time to d, half for the request and half for the reply. A d of

@@ -301,3 +301,25 @@ func TestNodesAreNamedInErrors(t *testing.T) {
 		}
 	})
 }
+
+func TestAnIdleClientStartsTheQuarantineOfARestartedNode(t *testing.T) {
+	t.Parallel()
+	for _, steps := range []string{"stop start client", "stop empty client", "stop client empty",
+		"client stop empty"} {
+		t.Run(steps, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q := redlocktest.Start(t, 1)
+				var c *redlock.Client
+				do := map[string]func(){
+					"stop": q.Node(0).Stop, "start": q.Node(0).Start, "empty": q.Node(0).StartEmpty,
+					"client": func() { c = client(t, q, redlock.Config{}) },
+				}
+				for step := range strings.FieldsSeq(steps) {
+					do[step]()
+					time.Sleep(time.Minute)
+				}
+				mustLock(t, c, "report")
+			})
+		})
+	}
+}

@@ -46,6 +46,9 @@ func (l *Link) Listen(onEvent func(redisnode.Event)) redisnode.Listener {
 // resubscribes, and then receives Subscribed for every channel.
 func (n *Node) BreakListeners() { n.reconnectListeners(nil)() }
 
+// BreakListeners is like Node.BreakListeners, for one link.
+func (l *Link) BreakListeners() { l.node.reconnectListeners(l)() }
+
 // Listeners returns how many subscribers each channel has at the moment.
 func (n *Node) Listeners() map[string]int {
 	n.mu.Lock()
