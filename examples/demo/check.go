@@ -33,16 +33,32 @@ type jobVerdict struct {
 // ok reports whether all guarantees held.
 func (v verdict) ok() bool { return len(v.violations) == 0 }
 
-// inconclusive reports whether a slow machine kept ticks from running. A miss near an injected
-// fault counts for that fault, so a slow run is also inconclusive if most ticks did not run.
+// inconclusive reports whether no tick ran, or a slow machine kept ticks from running. A miss near
+// an injected fault counts for that fault, so a slow run is also inconclusive if most did not run.
 func (v verdict) inconclusive() bool {
-	var due, ran, slow int
+	var due, wiped, ran, slow int
 	for _, j := range v.jobs {
-		due += j.due - j.missed[reasonPaused] - j.missed[reasonWiped]
+		due += j.due - j.missed[reasonPaused]
+		wiped += j.missed[reasonWiped]
 		ran += j.once + j.cut + j.twice
 		slow += j.missed[reasonSlow]
 	}
-	return len(v.slow) > 0 && (slow > 0 || v.billing.owed > 0 || 2*ran < due)
+	if due > 0 && ran == 0 {
+		return true
+	}
+	fellBehind := slow > 0 || v.billing.owed > 0 || 2*ran < due-wiped
+	return len(v.slow) > 0 && fellBehind
+}
+
+// exitStatus returns the demo's exit status, which is 0 only if the run shows the guarantees.
+func (v verdict) exitStatus() int {
+	switch {
+	case !v.ok():
+		return 1
+	case v.inconclusive():
+		return 3
+	}
+	return 0
 }
 
 // check compares the recorded runs with the ticks that were due. It uses the reports of the

@@ -21,7 +21,8 @@
 //
 // At the end, a table counts what the runs recorded. The exit status is 1 if a tick ran twice, if
 // it did not run for a reason that docs/guarantees.md does not list, or if billing did not commit
-// each tick once. It is 130 if the demo was interrupted before it could check the runs.
+// each tick once. It is 3 if the run is inconclusive, because no tick ran or the machine was too
+// slow. It is 130 if the demo was interrupted before it could check the runs.
 package main
 
 import (
@@ -86,10 +87,7 @@ func run(ctx context.Context, args []string, out *os.File, errs io.Writer) int {
 		return 1
 	}
 	verdict.print(out)
-	if !verdict.ok() {
-		return 1
-	}
-	return 0
+	return verdict.exitStatus()
 }
 
 func parse(args []string, errs io.Writer) (opts options, err error) {

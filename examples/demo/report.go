@@ -51,7 +51,7 @@ func (v verdict) notes() (notes []string) {
 	if slices.ContainsFunc(v.jobs, func(j jobVerdict) bool { return j.cut > 0 }) {
 		add("An interrupted run started, but did not finish. Only %s repeats one.", billingJob)
 	}
-	if v.inconclusive() {
+	if v.inconclusive() && len(v.slow) > 0 {
 		add("This machine is slow: replicas or nodes were over %v late %d times.",
 			slowProbe, len(v.slow))
 	}
@@ -65,8 +65,8 @@ func (v verdict) headline() headline {
 		return headline{Tone: "bad", Label: "Verdict", Title: "A guarantee was broken",
 			Text: "Please report this, with the demo's output."}
 	case v.inconclusive():
-		return headline{Tone: "fault", Label: "Verdict", Title: "No guarantee was broken",
-			Text: "But this slow run is inconclusive: run it again."}
+		return headline{Tone: "fault", Label: "Verdict", Title: "Inconclusive",
+			Text: "Too few ticks ran to show that the guarantees hold. Run it again on an idle machine."}
 	}
 	return headline{Tone: "good", Label: "Verdict", Title: "The guarantees held",
 		Text: "The billing job charged each tick once, and no other job ran a tick twice." +

@@ -27,7 +27,7 @@ func TestASlowMachineExplainsAMissButNoSecondRun(t *testing.T) {
 		v := check(jobs[:1], at, at.Add(time.Second), c.records, c.faults)
 		var out strings.Builder
 		v.print(&out)
-		if v.ok() != c.ok || c.ok && !strings.HasSuffix(out.String(), "inconclusive: run it again.\n") {
+		if v.ok() != c.ok || strings.Contains(out.String(), "\nInconclusive.\n") != c.ok {
 			t.Errorf("%s: got ok %v, want %v:\n%s", name, v.ok(), c.ok, &out)
 		}
 	}
@@ -44,6 +44,25 @@ func TestASlowRunThatMissesMostTicksIsInconclusive(t *testing.T) {
 		}, []fault{{kind: "kill", target: "web-1", from: at}})
 		if !v.ok() || v.inconclusive() != want {
 			t.Errorf("%s: got inconclusive %v and %q, want %v", why, v.inconclusive(), v.violations, want)
+		}
+	}
+}
+
+func TestOnlyAConclusiveRunPasses(t *testing.T) {
+	t.Parallel()
+	oneRun := []jobVerdict{{due: 3, once: 1}}
+	wiped := []jobVerdict{{due: 3, missed: map[string]int{reasonWiped: 3}}}
+	for name, c := range map[string]struct {
+		verdict verdict
+		want    int
+	}{
+		"faults explain the misses": {verdict{jobs: oneRun}, 0},
+		"the machine is slow":       {verdict{jobs: oneRun, slow: []fault{{}}}, 3},
+		"no tick ran":               {verdict{jobs: wiped}, 3},
+		"a violation":               {verdict{jobs: wiped, violations: []string{"a token fell"}}, 1},
+	} {
+		if got := c.verdict.exitStatus(); got != c.want {
+			t.Errorf("%s: got exit status %d, want %d", name, got, c.want)
 		}
 	}
 }

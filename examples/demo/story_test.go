@@ -63,7 +63,7 @@ func TestTheFeedEndsWithTheVerdict(t *testing.T) {
 	for want, v := range map[string]verdict{
 		"has a documented reason": {},
 		"A guarantee was broken":  {violations: []string{"a token fell"}},
-		"inconclusive":            {slow: []fault{{}}, billing: billingVerdict{owed: 1}},
+		"Inconclusive":            {slow: []fault{{}}, billing: billingVerdict{owed: 1}},
 	} {
 		f := newFeed(&cluster{from: start, until: start.Add(time.Second)})
 		f.verdict.Store(&v)

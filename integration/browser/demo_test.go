@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -40,13 +41,13 @@ func startDemo(t *testing.T, args ...string) demo {
 }
 
 // wait returns the demo's output once it has exited with the wanted status.
-func (d demo) wait(t *testing.T, want int) string {
+func (d demo) wait(t *testing.T, want ...int) string {
 	t.Helper()
 	out, err := io.ReadAll(d.out)
 	must(t, err)
 	_ = d.cmd.Wait()
-	if got := d.cmd.ProcessState.ExitCode(); got != want {
-		t.Fatalf("got exit status %d, want %d:\n%s", got, want, out)
+	if got := d.cmd.ProcessState.ExitCode(); !slices.Contains(want, got) {
+		t.Fatalf("got exit status %d, want one of %d:\n%s", got, want, out)
 	}
 	return string(out)
 }
@@ -73,10 +74,10 @@ func TestTheDemoIsFollowedToItsVerdict(t *testing.T) {
 		"was killed before its commit|billing was not interrupted") // the latter on a slow machine
 	b.screenshot("demo-fault")
 
-	out := d.wait(t, 0)
+	out := d.wait(t, 0, 3) // the page must also show an inconclusive run
 	t.Log(out)
 	b.await(`frames[0].document.body.innerText.includes(arg)`, outOfDate)
-	b.await(`/^(The guarantees held|No guarantee was broken)/.test(document.title)`, nil)
+	b.await(`/^(The guarantees held|Inconclusive)/.test(document.title)`, nil)
 	for _, text := range []string{"Verdict", "nodes wiped", "frozen", "wrong clock", "deploy"} {
 		b.awaitText(text)
 	}
@@ -90,7 +91,7 @@ func TestTheDemoIsFollowedToItsVerdict(t *testing.T) {
 		t.Errorf("the verdict has the rows %q, want one for each job", rows)
 	}
 	b.checkTimeline(oneLine(out))
-	if done := b.texts("#retry .done"); len(done) != 3 && !strings.Contains(out, "inconclusive") {
+	if done := b.texts("#retry .done"); len(done) != 3 && !strings.Contains(out, "Inconclusive") {
 		t.Errorf("billing's tick took the steps %q, want an interruption, a retry and a commit", done)
 	}
 	b.screenshot("demo-verdict")
@@ -103,7 +104,7 @@ func (b tab) checkTimeline(out string) {
 		b.t.Errorf("mail-outbox has %d ticks, want %d: one for each second", got, want)
 	}
 	succeeded := b.MustElements(ticks + ".succeeded")
-	if len(succeeded) == 0 && !strings.Contains(out, "inconclusive") {
+	if len(succeeded) == 0 && !strings.Contains(out, "Inconclusive") {
 		b.t.Error("the page shows no tick that succeeded")
 	}
 	for _, tick := range succeeded {
