@@ -39,6 +39,9 @@ func (p *addrParts) parse(addr string) (options *redis.Options, problem string) 
 	case strings.ContainsFunc(p.rest, unicode.IsSpace):
 		return nil, "it contains white space; if it is a list, pass each address separately"
 	case p.scheme == "":
+		if strings.HasPrefix(addr, ":") {
+			addr = "localhost" + addr // as in a URL without a host
+		}
 		return &redis.Options{Network: "tcp", Addr: addr}, dialProblem(addr)
 	}
 	options, err := redis.ParseURL(addr)
@@ -276,6 +279,12 @@ func optionRemedy(name string) string {
 	switch name = strings.ToLower(name); {
 	case name == "ssl", name == "tls":
 		return "; remove it, and begin the address with rediss:// for TLS"
+	case name == "skip_verify":
+		return "; it needs TLS, so begin the address with rediss://, or remove the option"
+	case slices.Contains([]string{"password", "passwd", "pass", "pwd", "auth"}, name):
+		return "; write the password before the host, as in redis://:password@host:6379"
+	case name == "username", name == "user":
+		return "; write the user before the host, as in redis://user:password@host:6379"
 	case name == "ssl_cert_reqs", name == "ssl_check_hostname":
 		return "; remove it: rediss:// checks the certificate, unless you add skip_verify=true"
 	case strings.HasPrefix(name, "ssl_"), strings.HasPrefix(name, "tls_"):
