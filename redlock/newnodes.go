@@ -54,12 +54,12 @@ func (c *Client) logNewNodes(voting int, timed bool) {
 	if shared {
 		slices.Sort(names)
 		slices.SortFunc(nodes, func(a, b newNode) int { return a.votesAt.Compare(b.votesAt) })
-		c.log.Info("redlock: node is new or restarted; locks and jobs begin when its quarantine ends",
+		c.log.Info("redlock: node is in quarantine; locks and jobs begin when it ends",
 			append([]any{"node", strings.Join(names, ",")}, nodes[missing-1].attrs...)...)
 		return
 	}
 	for i, n := range nodes {
-		c.log.Info("redlock: node is new or restarted; not voting until its quarantine ends",
+		c.log.Info("redlock: node is in quarantine; not voting until it ends",
 			append([]any{"node", names[i]}, n.attrs...)...)
 	}
 }

@@ -210,7 +210,7 @@ func TestRealACLWithoutScriptsIsLoggedAtStartup(t *testing.T) {
 		return strings.Contains(log.String(), "node not voting: admission: NOPERM")
 	})
 	if strings.Contains(log.String(), "connected to a node") ||
-		strings.Contains(log.String(), "node is new or restarted") {
+		strings.Contains(log.String(), "node is in quarantine") {
 		t.Errorf("the log reports a successful handshake:\n%s", &log)
 	}
 }

@@ -48,7 +48,7 @@ func TestTheReadmeWorksAsTyped(t *testing.T) {
 		t.Parallel()
 		p := start(t, folder, env, withNode(t, program, nodes[0]))
 		startedAt := time.Now()
-		p.waitForLine(t, firstRunTimeout, "node is new or restarted")
+		p.waitForLine(t, firstRunTimeout, "node is in quarantine")
 		p.waitForLine(t, firstRunTimeout-time.Since(startedAt), "sending the newsletter")
 		p.interrupt(t)
 		p.waitForExit(t, exitTimeout)

@@ -272,7 +272,7 @@ func TestAnElectorsStart(t *testing.T) {
 			e.join()
 			e.sleepUntil(time.Minute)
 			e.want(3+int32(options), "")
-			if got := e.log.Lines("level="); len(got) != 2 || len(e.log.Lines("then=")) != 1 {
+			if got := e.log.Lines("level="); len(got) != 2 || len(e.log.Lines("votes_at=")) != 1 {
 				e.Errorf("logged %q, want when jobs begin, and then the leader", got)
 			}
 		})
