@@ -106,7 +106,8 @@ func (r result) want(t *testing.T, status int, texts ...string) {
 			t.Errorf("want %q in\n%s%s", text, r.out, r.errors)
 		}
 	}
-	if (r.errors != "") != (status != exitOK) {
+	onlyElections := status == exitOther && strings.HasPrefix(r.out, "ELECTION")
+	if wantError := status != exitOK && !onlyElections; (r.errors != "") != wantError {
 		t.Errorf("exit status %d, and on standard error: %q", status, r.errors)
 	}
 }
