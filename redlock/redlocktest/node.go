@@ -20,7 +20,7 @@ type Node struct {
 	mu      sync.Mutex // guards the fields below
 	fresh   bool       // never restarted, and never joining
 	stopped bool
-	arrived []*fakenode.Link // of the clients that were created while the node was stopped
+	awaited bool // a client was created while the node was stopped, and so has seen no break
 }
 
 // Name returns the address that errors and Observers show, such as "node-0:6379".
@@ -58,10 +58,10 @@ func (n *Node) start(process func()) {
 	n.fake.Faults().Down(true) // restarting a running node breaks its connections
 	process()
 	n.fake.Faults().Down(false)
-	for _, link := range n.arrived {
-		link.BreakListeners()
+	if n.awaited {
+		n.awaited = false
+		n.fake.BreakListeners()
 	}
-	n.arrived = nil
 }
 
 // introduce makes a new client start the node's quarantine as soon as it can, if no other client
@@ -71,7 +71,7 @@ func (n *Node) introduce(link *fakenode.Link, prefix string) {
 	defer n.mu.Unlock()
 	switch {
 	case n.stopped:
-		n.arrived = append(n.arrived, link)
+		n.awaited = true
 	case n.fake.Hash(prefix + keyspace.Node)["id"] != n.fake.ReplicationID():
 		link.BreakListeners()
 	}
