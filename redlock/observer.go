@@ -8,6 +8,9 @@ import "time"
 // answers. They must return quickly and must not call the client. A slow callback delays other
 // calls but never hides a loss, because the context of a lost lock ends before any callback runs. A
 // panic in a callback ends the process, or reaches the caller of the method that caused it.
+//
+// If a node fails and recovers more than five times in quick succession, Node gets only its last
+// failure and recovery of every 10 s, as the log does.
 type Observer struct {
 	Round  func(Round)      // a request to the nodes was decided
 	Gained func(Event)      // a lock was won

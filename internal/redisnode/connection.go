@@ -25,6 +25,7 @@ type connection struct {
 	pingErr error           // the error reply to the client's first PING
 	rtt     time.Duration   // the round trip of that PING
 	madeAt  time.Time
+	setup   time.Duration // how long connecting took
 
 	generation   int // of the pool, when the connection was added
 	idleSince    time.Time
@@ -37,8 +38,12 @@ type connection struct {
 // errIdleClosed reports that a connection was closed while it was idle. Nothing was sent.
 var errIdleClosed = errors.New("connection closed")
 
-// openConnection blocks until the node has answered on a new connection.
-func openConnection(ctx context.Context, options redis.Options) (*connection, error) {
+// openConnection blocks until the node has answered on a new connection. The connection sets heard
+// whenever it receives data.
+func openConnection(
+	ctx context.Context, options redis.Options, heard *atomic.Bool,
+) (*connection, error) {
+	began := time.Now()
 	netConn, err := options.Dialer(ctx, options.Network, options.Addr)
 	if failed, ok := netConn.(failedConn); ok {
 		err = failed.err
@@ -46,11 +51,12 @@ func openConnection(ctx context.Context, options redis.Options) (*connection, er
 	if err != nil {
 		return nil, err
 	}
-	c := &connection{wire: &wire{Conn: netConn}}
+	c := &connection{wire: &wire{Conn: netConn, heard: heard}}
 	if err := c.startClient(ctx, options); err != nil {
 		c.close()
 		return nil, err
 	}
+	c.setup = time.Since(began)
 	return c, nil
 }
 
@@ -68,7 +74,7 @@ func (c *connection) startClient(ctx context.Context, options redis.Options) err
 		greetedAt = time.Now()
 		return nil
 	}
-	c.client = redis.NewClient(&options)
+	c.client = newShortLivedClient(options)
 	c.pipe = c.client.Pipeline()
 	err := c.client.Ping(ctx).Err()
 	if err != nil && (greetedAt.IsZero() || !IsErrorReply(err)) {
@@ -106,6 +112,8 @@ type wire struct {
 	interrupted atomic.Bool // reads fail until catchUp
 	torn        atomic.Bool // a write has failed, so the node may have half a command
 	warm        atomic.Bool // the node has just replied, so the next use skips the liveness check
+
+	heard *atomic.Bool // shared with the pool; see dialState
 }
 
 // minWriteTime is the time that a write gets even if its call has ended, because a write that fails
@@ -120,7 +128,11 @@ func (w *wire) Read(p []byte) (int, error) {
 	if w.interrupted.Load() {
 		return 0, os.ErrDeadlineExceeded
 	}
-	return w.Conn.Read(p)
+	n, err := w.Conn.Read(p)
+	if n > 0 {
+		w.heard.Store(true)
+	}
+	return n, err
 }
 
 // Write fails for good once it has failed, or p could become a part of the previous command.

@@ -1,6 +1,9 @@
 package redisnode
 
 import (
+	"context"
+	"maps"
+	"sync"
 	"testing"
 	"time"
 
@@ -8,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// These tests fail with go-redis 9.22, which is why go.mod requires a later version.
+// The first three tests fail with go-redis 9.22, which is why go.mod requires a later version.
 
 func TestARefusedSubscriptionLeavesNoConnection(t *testing.T) {
 	t.Parallel()
@@ -42,5 +45,53 @@ func TestAnAddressMayConfigureThePipelinePool(t *testing.T) {
 	t.Parallel()
 	if err := CheckAddr("redis://127.0.0.1:1?pipeline_pool_size=2"); err != nil {
 		t.Errorf("got %v, want no error, as in earlier releases", err)
+	}
+}
+
+// A changedClient stands for a version of go-redis that keeps its hooks elsewhere.
+type changedClient struct{ options *redis.Options }
+
+func (c *changedClient) Options() *redis.Options { return c.options }
+
+func TestUnreadableDialHooksAreNoticed(t *testing.T) {
+	t.Parallel()
+	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1"})
+	defer client.Close()
+	if Wrap(client, "own", time.Second).MissesDialHooks() {
+		t.Error("the hooks of this version are missed")
+	}
+	if dial, hooked := dialerOf(&changedClient{client.Options()}); dial == nil || hooked {
+		t.Errorf("got the dialer %p, with hooks: %v; want the Dialer alone", dial, hooked)
+	}
+}
+
+// poolNames records the pool name of each new connection.
+type poolNames struct {
+	noMetrics
+	seen sync.Map
+}
+
+func (*poolNames) Enabled() bool { return true }
+
+func (p *poolNames) RecordConnectionCreateTime(
+	_ context.Context, _ time.Duration, conn redis.ConnInfo,
+) {
+	p.seen.Store(conn.PoolName(), true)
+}
+
+// This test is not parallel, because the recorder is global.
+func TestShortConnectionsAddNoMetricLabels(t *testing.T) {
+	var names poolNames
+	redis.SetOTelRecorder(&names)
+	defer redis.SetOTelRecorder(nil)
+	withPipeServer(t, 3, func(s *pipeServer) {
+		probe := func(ctx context.Context, node Node) error { return node.Exec(ctx, &Batch{}) }
+		if err := s.node.Redial(s.t.Context(), probe); err != nil {
+			s.t.Fatal(err)
+		}
+		s.node.Client().Ping(s.t.Context())
+	})
+	if got := maps.Collect(names.seen.Range); len(got) != 1 {
+		t.Errorf("got the pool names %v, want only that of the permanent client", got)
 	}
 }

@@ -21,6 +21,7 @@ import (
 type redisListener struct {
 	node    *RedisNode
 	onEvent func(Event)
+	redials RateLimit
 
 	mu            sync.Mutex
 	changes       map[string]channelChange // unsent changes, by channel
@@ -44,6 +45,7 @@ const (
 
 func newRedisListener(node *RedisNode, onEvent func(Event)) *redisListener {
 	l := &redisListener{node: node, onEvent: onEvent,
+		redials: RateLimit{Burst: listenerRedialBurst, Interval: maxListenerBackoff},
 		changes: make(map[string]channelChange), unsubscribing: make(map[string]int),
 		wake: make(chan struct{}, 1), moves: node.failover.moves.Load()}
 	l.lifetime, l.cancel = context.WithCancel(context.Background())
@@ -97,19 +99,31 @@ func (l *redisListener) run() {
 			_ = sub.Ping(ctx)
 		}
 		// Unsubscribe first, so that the old channels are quiet once the new ones are confirmed.
+		var removeErr, addErr error
 		if len(remove) > 0 {
-			_ = sub.Unsubscribe(ctx, remove...)
+			removeErr = sub.Unsubscribe(ctx, remove...)
 		}
-		// Errors can be ignored. go-redis subscribes again after it reconnects, and waiting clients
+		// Errors need no retry. go-redis subscribes again after it reconnects, and waiting clients
 		// also poll at a low rate.
 		if len(add) > 0 {
-			_ = sub.Subscribe(ctx, add...)
+			addErr = sub.Subscribe(ctx, add...)
 			if !reading {
 				reading = true
 				go l.read(sub)
 			}
 		}
 		cancel()
+		if removeErr != nil || addErr != nil {
+			l.limitRedials()
+		}
+	}
+}
+
+// limitRedials pauses after an error if there have been many. go-redis dials after each, and a
+// server may close every connection that it has confirmed.
+func (l *redisListener) limitRedials() {
+	if delay := l.redials.Reserve(); delay > 0 {
+		clock.Sleep(l.lifetime, delay)
 	}
 }
 
@@ -139,6 +153,8 @@ const (
 
 	minListenerBackoff = 100 * time.Millisecond
 	maxListenerBackoff = time.Second
+
+	listenerRedialBurst = 10 // see limitRedials
 )
 
 // read delivers events until the subscription is closed.
@@ -161,6 +177,7 @@ func (l *redisListener) read(sub *redis.PubSub) {
 		} else { // after the first error go-redis usually reconnects at once
 			failing = true
 			l.reportBroken()
+			l.limitRedials()
 		}
 		if errors.Is(err, redis.ErrClosed) {
 			return

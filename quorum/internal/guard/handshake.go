@@ -59,6 +59,9 @@ func (g *Guard) describeAgain(ctx context.Context) (info infoReply, refusal, err
 		g.observeSync(g.info.cached().details)
 		g.logWarnings()
 	}
+	if refusal != nil {
+		g.notifier.warnOfRefusal(refusal)
+	}
 	return info, refusal, err
 }
 

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -27,6 +28,9 @@ const (
 		" Redis or Valkey"
 	warnGarnet = "is Garnet, which is not tested: its scripts are not atomic by default, so two" +
 		" clients may hold a lock. Start it with --lua-transaction-mode, or use Redis or Valkey"
+	warnDialHooks = "has its address checked without the dial hooks of your client, because" +
+		" quorumlock cannot read them in this version of go-redis. If a DialHook chooses the" +
+		" server, move that choice to Options.Dialer, or upgrade quorumlock"
 )
 
 // limitationOf returns the warning for this kind of dataset ID, or "" for master_replid.
@@ -127,6 +131,23 @@ func (n *notifier) warnOnce(text string) {
 	}
 }
 
+// warnOfRefusal logs once why the node does not vote.
+func (n *notifier) warnOfRefusal(refusal error) {
+	if errors.Is(refusal, errNotPrimary) {
+		n.warnOnce(errNotPrimary.Error() + ". List only the primary, by an address that follows" +
+			" failovers. If a failover is in progress, the client reconnects by itself")
+		return
+	}
+	n.warnOnce(refusal.Error())
+}
+
+// warnOfMissedHooks logs once if checks of the node's address bypass the dial hooks of its client.
+func (n *notifier) warnOfMissedHooks(node redisnode.Node) {
+	if node, ok := node.(redisnode.HookedRedialer); ok && node.MissesDialHooks() {
+		n.warnOnce(warnDialHooks)
+	}
+}
+
 func (n *notifier) warn(text string) {
 	if n.settings.Warn != nil {
 		n.settings.Warn(n.node, text)
@@ -146,7 +167,7 @@ func (g *Guard) afterAdmission() {
 		if stop, ok := refusal.(*missingReplicasError); ok {
 			g.reportStop(stop)
 		} else {
-			g.notifier.warnOnce(refusal.Error())
+			g.notifier.warnOfRefusal(refusal)
 		}
 		return
 	}

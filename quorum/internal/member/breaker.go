@@ -13,6 +13,7 @@ import (
 const (
 	maxProbeInterval = redisnode.ProbeInterval
 	maxProbes        = redisnode.MaxProbes // in flight at once, if the client ignores deadlines
+	openingBurst     = 10                  // see firstProbeDelay
 )
 
 // ErrJoining is the error of every request to a joining node.
@@ -50,6 +51,7 @@ type breaker struct {
 
 	countsFrom time.Time // the failure of what was sent earlier is ignored
 	stalls     stalls
+	openings   redisnode.RateLimit
 }
 
 // excuses reports whether a timer that is so late shows a stall that excuses the node. Called with
@@ -116,11 +118,21 @@ func (b *breaker) open(err error, sentAt time.Time) (dropped []*Request, opened 
 	}
 	opened = b.failure == nil
 	b.failure = err
-	b.interval = timing.FirstProbeDelay
+	b.interval = b.firstProbeDelay(err)
 	b.thawedAt = time.Time{}
 	b.setTimer(b.interval)
 	m.guard.ReleaseServer()
 	return m.dropUnsent(), opened
+}
+
+// firstProbeDelay returns the time from a failure to the first probe. It is long if the breaker
+// keeps opening: a server may answer each probe and close the connection at each request, and an
+// application's client then dials every time. A timeout has taken its time already.
+func (b *breaker) firstProbeDelay(failure error) time.Duration {
+	if IsTimeout(failure) || b.openings.Allow() {
+		return timing.FirstProbeDelay
+	}
+	return maxProbeInterval
 }
 
 // probeIfOpen closes the breaker at once if the node is back, not only at the next scheduled probe.

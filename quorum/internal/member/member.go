@@ -43,6 +43,7 @@ type member struct {
 	breaker  breaker
 	pending  pendingReleases
 	health   healthCheck
+	reports  healthReports
 	writeErr error // the node's error reply to the last trial write; see Group.RecordCheck
 
 	closed bool
@@ -56,7 +57,10 @@ func newMember(g *Group, node redisnode.Node, index int) *member {
 	m.sender.runFunc = m.sender.run
 	m.reads = readQueue{m: m, limit: baseReadWeight}
 	m.health = healthCheck{m: m, hints: g.hints}
-	m.breaker.m = m
+	m.breaker = breaker{m: m,
+		openings: redisnode.RateLimit{Burst: openingBurst, Interval: maxProbeInterval}}
+	m.reports = healthReports{m: m,
+		limit: redisnode.RateLimit{Burst: reportBurst, Interval: reportInterval}}
 	m.pending.m = m
 	if m.isJoining() {
 		m.breaker.failure = ErrJoining
@@ -68,14 +72,6 @@ func newMember(g *Group, node redisnode.Node, index int) *member {
 func (m *member) fullHandshake(ctx context.Context) (refusal, err error) {
 	m.breaker.probeIfOpen()
 	return m.guard.FullHandshake(ctx)
-}
-
-// healthChanged reports that the node has started to fail, or has recovered if err is nil. No mutex
-// may be held.
-func (m *member) healthChanged(err error) {
-	if report := m.settings.OnHealthChange; report != nil {
-		report(m.index, err)
-	}
 }
 
 // warnIfCannotConnect warns if the node, which has just answered, takes no new connections. No
@@ -148,7 +144,8 @@ func (m *member) close() {
 	m.closed = true
 	m.idle = make(chan struct{})
 	m.pending.queue = nil
-	for _, timer := range []*time.Timer{m.sender.timer, m.breaker.timer, m.pending.timer} {
+	timers := []*time.Timer{m.sender.timer, m.breaker.timer, m.pending.timer, m.reports.timer}
+	for _, timer := range timers {
 		if timer != nil {
 			timer.Stop()
 		}
