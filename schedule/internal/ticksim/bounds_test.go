@@ -99,7 +99,7 @@ func (c tickCheck) checkRecoveredInTime(log *tickLog, cm commit) {
 		if c.isOfNewSchedule(t, log.commitTimes[cm]) || isRequest(cm.owner) && t.by.polls.Load() {
 			bound = min(bound+30*time.Second, newScheduleWithin)
 		}
-		if c.onLocker && isRequest(cm.owner) {
+		if t.job.atStart && isRequest(cm.owner) {
 			bound = lostStartWithin
 		}
 		from := ended
@@ -146,24 +146,8 @@ func (c tickCheck) failLate(what string, t *registration, deadline time.Time) {
 		c.counts.excuse(lateAfterRestart)
 		return
 	}
-	if c.onLocker && c.h.isManual() && !c.hadResultBy(t.from) {
-		c.counts.excuse(lateForNewJob)
-		return
-	}
 	c.failAround(c.id, deadline, "%s by %s, although %s had the job", what,
 		deadline.UTC().Format(clockTime), t.by.name)
-}
-
-// hadResultBy reports whether a majority had stored a result of the job by a time. A Locker that
-// starts earlier finds no stored schedule, and so learns of no manual run until its next scan.
-func (c tickCheck) hadResultBy(then time.Time) bool {
-	stored := func(log *tickLog) bool { return log.hasResult(c.majority(), then) }
-	for id, h := range c.ticks {
-		if id.job == c.id.job && slices.ContainsFunc(h.withRequests(), stored) {
-			return true
-		}
-	}
-	return false
 }
 
 // nextStep returns when a node first stored a result or another commit of the tick after cm, and

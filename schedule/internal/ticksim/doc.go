@@ -48,7 +48,16 @@
 // TestNewScheduler has the faults and checks of TestTicks, but its three replicas are gocron
 // programs on Locker.NewScheduler. They have a crontab and intervals of up to 11 minutes, and are
 // replaced about every five minutes. Two jobs have WithStartImmediately. Each process must run
-// those once at its start, unless it fails or another run holds the lock.
+// those once at its start, unless it fails or another run holds the lock. Two jobs have
+// RepeatUnfinished. A task that Shutdown interrupts must start again, or else be reported once.
+// TestNewSchedulerOperator adds the operator and the checks of TestOperator.
+//
+// TestEmptyRestarts follows one tick of such programs while most or all nodes lose their data: when
+// it is due, and during each of its runs, together with kills and deploys. It excuses nothing:
+//
+//   - Without RepeatUnfinished, the tick never starts twice.
+//   - With it, the tick is caught up within an hour, unless it was paused or canceled.
+//   - No process uses an attempt's number twice, so none starts the tick more than five times.
 //
 // TestTable takes the jobs from a table whose rows are added, rescheduled, changed back, broken and
 // deleted during faults and deploys. The table sometimes fails, panics, hangs or answers late. Some
@@ -113,7 +122,7 @@
 //	   |         stallNodes         no node answers for up to 2 s
 //	   |         outages            no replica reaches any node
 //	   |         deployer           deploys, rollbacks, reloads (not in TestTicks)
-//	   |         operator           pauses, runs and cancels jobs (TestOperator only)
+//	   |         operator           pauses, runs and cancels jobs
 //	   |         table              edits its rows, and fails (TestTable only)
 //	   |
 //	checker    records commits, runs, reports and faults, and explains each missed tick

@@ -34,6 +34,9 @@ func (p *process) onMissed(e schedule.TickEvent) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	logs := c.noRunCommits[noRunCommit{p.name, state, idOf(e.Tick), 1 + e.Earlier}]
+	if e.Tick.Token != 0 {
+		logs = c.logsOfInterruptedRun(p, e)
+	}
 	if logs == nil {
 		c.Errorf("%s reported a tick that it has not committed: %v", p.name, e.Err)
 	}
@@ -55,7 +58,8 @@ func (c *checker) onClaim(e fakenode.Executed) {
 	const tick = 13 // the tenth argument, after the four keys
 	at, _ := strconv.ParseInt(e.Args[tick], 10, 64)
 	late := time.Since(time.UnixMilli(at))
-	if c.faultFree && c.evicts == "" && c.slow.kind == "" && late > grace-time.Second {
+	hasOwnFaults := c.evicts != "" || c.slow.kind != "" || c.restarts != nil
+	if c.faultFree && !hasOwnFaults && late > grace-time.Second {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.Errorf("a claim came %v after its tick: %v", late, e.Args)
@@ -127,7 +131,11 @@ func (c *checker) isBeyondCatchUp(j jobConfig, id tickID, h *tickLog) bool {
 			later++
 		}
 	}
-	return later >= catchUpLast || h.reportedAt.Sub(at) > catchUpWithin-time.Second
+	within := catchUpWithin
+	if c.onLocker {
+		within = repeatWithin
+	}
+	return later >= j.catchUp || h.reportedAt.Sub(at) > within-time.Second
 }
 
 // checkUnresolved checks that an unresolved tick has a cause that is stated in
@@ -142,37 +150,12 @@ func (c *checker) checkUnresolved(id tickID, h *tickLog) {
 		why = reporterGone
 	case bits.OnesCount64(restarted) >= c.majority():
 		why = restartBeforeReport
-	case c.onLocker && len(h.commits) == 0 && !c.hasEarlierResult(id) &&
-		c.allReplaced(at, c.reportDeadline(at, h)):
-		why = firstTickUnknown
 	default:
 		c.counts.unreported.Add(1)
 		c.failAround(id, at, "was lost but not reported (nodes restarted: %b)", restarted)
 		return
 	}
 	c.counts.excuseUnreported(unreportedTick{why: why, started: len(h.runs) > 0})
-}
-
-// hasEarlierResult reports whether a majority has stored the result of an earlier run of the job.
-func (c *checker) hasEarlierResult(id tickID) bool {
-	hasResult := func(h *tickLog) bool { return bits.OnesCount64(h.resultNodes) >= c.majority() }
-	for other, h := range c.ticks {
-		isEarlier := other.job == id.job && other.at < id.at
-		if isEarlier && (hasResult(h) || slices.ContainsFunc(h.requests, hasResult)) {
-			return true
-		}
-	}
-	return false
-}
-
-// allReplaced reports whether each process that had started by one time was gone by another.
-func (c *checker) allReplaced(from, by time.Time) bool {
-	for _, p := range c.processes {
-		if p.started.Before(from) && !p.goneBy(by) {
-			return false
-		}
-	}
-	return true
 }
 
 // reportDeadline returns when a tick must have been reported: at the end of the first period of

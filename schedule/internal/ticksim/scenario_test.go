@@ -48,6 +48,7 @@ type scenario struct {
 	evicts    string        // the nodes' maxmemory-policy, if they evict; see eviction_test.go
 	slow      slowness      // the only fault, if it is set; see slow_test.go
 	mix       *mix          // replaces the jobs and faults, if it is set; see progress_test.go
+	restarts  *restartScene // likewise; see restarts_test.go
 
 	checkpointed bool // all jobs have WithExactlyOnce; see once_test.go
 }
@@ -137,7 +138,7 @@ func (sc *scenario) jobs() []jobConfig {
 		return slowJobs()
 	}
 	if sc.onLocker {
-		return lockerJobs()
+		return sc.lockerJobs()
 	}
 	odd := settings{attempts: 1, history: 20}
 	even := settings{attempts: 3, catchUp: catchUpLast, history: 20}

@@ -65,6 +65,9 @@ func (sc *scenario) describe() string {
 	if sc.mix != nil {
 		return fmt.Sprintf("%+v", *sc.mix)
 	}
+	if sc.restarts != nil {
+		return fmt.Sprintf("%s (%d nodes, %d replicas)", sc.restarts.name, sc.nodes, sc.replicas)
+	}
 	return fmt.Sprintf("%+v", *sc)
 }
 
@@ -149,7 +152,12 @@ func TestOperator(t *testing.T) {
 	for i := range seeds {
 		scenarios = append(scenarios, newOperatorScenarios(first+i, wholeDays())...)
 	}
-	got := simulateAll(t, scenarios)
+	wantAllActions(t, simulateAll(t, scenarios), seeds)
+}
+
+// wantAllActions checks that the simulations have covered each action, if they had several seeds.
+func wantAllActions(t *testing.T, got *counts, seeds uint64) {
+	t.Helper()
 	if seeds < 2 || t.Failed() {
 		return
 	}
