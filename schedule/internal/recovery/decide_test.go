@@ -24,6 +24,7 @@ var (
 	defaults      = policy{}
 	catchUp2In1h  = policy{catchUp: CatchUp{Last: 2, Within: time.Hour}}
 	threeAttempts = policy{attempts: 3}
+	repeats       = policy{attempts: 5, catchUp: CatchUp{Last: 1, Within: time.Hour, AfterLoss: true}}
 	overlapWait   = policy{waitForRun: true}
 )
 
@@ -130,7 +131,7 @@ var decisions = []struct {
 	{"was interrupted, and its recurring row has new times", threeAttempts,
 		facts{records: started, nextAttempt: 2, leftRow: true, stoppedFor: time.Minute}, startAttempt},
 
-	// Most nodes have lost their data for the tick. It never runs, whatever the options are.
+	// Most nodes have lost their data for the tick. It runs only with RepeatUnfinished.
 	{"was seen closed before the loss", defaults,
 		facts{records: dataLost, skimmed: true, lacksResult: true}, ignore},
 	{"is within a long Grace, but 30 s old and known not to have finished", defaults,
@@ -144,6 +145,14 @@ var decisions = []struct {
 		facts{records: dataLost, lacksResult: true, running: true}, keepOpen},
 	{"was removed by an edit, and may not have finished", defaults,
 		facts{records: dataLost, removed: true, unproven: true, owed: true}, warnRemoved},
+	{"may be repeated, but was canceled", repeats,
+		facts{records: dataLost, owed: true, mayRepeat: true, canceled: true}, reportLost},
+	{"may be repeated, but is not the newest missed tick", repeats,
+		facts{records: dataLost, owed: true, mayRepeat: true, newerMissed: 1}, reportLost},
+	{"may be repeated, but is too old", repeats,
+		facts{records: dataLost, owed: true, mayRepeat: true, age: 61 * time.Minute}, reportLost},
+	{"may be repeated, and may not have finished", repeats,
+		facts{records: dataLost, owed: true, mayRepeat: true}, startCatchUp},
 	{"was waiting, undecided or interrupted, or its row came after it", catchUp2In1h,
 		facts{records: dataLost, owed: true}, reportLost},
 	{"lacks its result on a node, and this replica saw it open", defaults,
