@@ -46,6 +46,7 @@ func (c *Claims) claimDue(
 		t.MaxClaimTime = spec.MaxDefaultGrace
 	}
 	calledLate := t.TimeLeft(c.config.Now()) < 0
+	defer tracked.Claiming(t.At)()
 	g, err := c.claimAfterRun(ctx, j, t)
 	tracked.Claimed(t.At, err)
 	if calledLate && errors.Is(err, claim.ErrTickTooLate) {
