@@ -217,8 +217,10 @@ func (s *takeoverScene) compareElections(run gocronCall, other *takeoverScene) s
 // replica has just started a run. The replicas' clocks can widen the guard.
 func (s *takeoverScene) withinGuard(call gocronCall) bool {
 	return slices.ContainsFunc(s.calls, func(c gocronCall) bool {
-		return c.err == nil && c.by != call.by && c.asked < call.asked &&
-			call.asked-c.asked <= guard+s.skew+confirmTime
+		ranBefore := c.err == nil && c.by != call.by && c.asked < call.asked
+		nearOnNodes := call.asked-c.asked <= guard+s.skew+confirmTime
+		nearByOwnClocks := call.clock()-c.clock() <= guard+time.Millisecond
+		return ranBefore && (nearOnNodes || nearByOwnClocks)
 	})
 }
 
