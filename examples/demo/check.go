@@ -142,8 +142,8 @@ func (v *verdict) checkRequested(j *jobVerdict, requested []entry) {
 const (
 	reasonSkipped   = "skipped, an earlier run still had the lock"
 	reasonPaused    = "the job was paused"
-	reasonFailed    = "winner failed after commit"
-	reasonUndecided = "undecided until Grace"
+	reasonFailed    = "its replica failed after taking it"
+	reasonUndecided = "too few nodes answered in time"
 	reasonWiped     = "the wiped nodes were not voting yet"
 	reasonSlow      = "the machine was too slow"
 )

@@ -101,7 +101,7 @@ func TestCheck(t *testing.T) {
 		},
 		"missed as taken by a killed replica": {
 			records: without(2, refused(second, 2, "c", "taken")), faults: []fault{kill}, once: 4,
-			missed: "winner failed after commit (kill b)",
+			missed: "its replica failed after taking it (kill b)",
 		},
 		"missed as taken, without a fault": {
 			records: without(2, refused(second, 2, "c", "taken")), once: 4, unexplained: 1,
@@ -115,7 +115,7 @@ func TestCheck(t *testing.T) {
 		"missed as undecided while nodes were down": {
 			records: without(2, refused(second, 2, "c", "undecided")),
 			faults:  []fault{{kind: "node", target: "1", from: start.Add(time.Second)}}, // still active
-			once:    4, missed: "undecided until Grace (node 1)",
+			once:    4, missed: "too few nodes answered in time (node 1)",
 		},
 		"missed as undecided without a fault": {
 			records: without(2, refused(second, 2, "c", "undecided")), once: 4, unexplained: 1,

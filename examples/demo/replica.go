@@ -55,7 +55,7 @@ type job struct {
 // because embedded nodes run Lua slowly.
 var jobs = []job{
 	{"mail-outbox", "mail", "* * * * * *", time.Second, 200 * time.Millisecond},
-	{"invoices", "payments", "*/5 * * * * *", 5 * time.Second, 1500 * time.Millisecond},
+	{"prices", "catalog", "*/5 * * * * *", 5 * time.Second, 1500 * time.Millisecond},
 	{"sync-crm", "imports", "*/12 * * * * *", 12 * time.Second, 2 * time.Second},
 }
 
