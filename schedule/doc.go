@@ -1,18 +1,17 @@
 // Package schedule runs gocron jobs on several replicas, each tick on one of them.
 //
-//	client, err := redlock.New(redlock.Config{Redis: []redis.UniversalClient{rdb}})
-//	s, err := schedule.New(client)
-//	_, err = s.Add("report", gocron.CronJob("0 * * * *", false), run)
+//	client, err := redlock.New(redlock.Config{Addrs: addrs, Prefix: "shop:"})
+//	locker, err := schedule.NewLocker(client)
+//	s, err := locker.NewScheduler(gocron.WithLocation(time.UTC)) // was gocron.NewScheduler
+//	_, err = s.NewJob(gocron.CronJob("0 * * * *", false), task, gocron.WithName("report"))
 //	s.Start()
-//	defer s.Shutdown(ctx) // waits for running jobs until ctx ends
+//	defer s.Shutdown()
 //
 // A replica is one process of your service, and every replica runs this same program. A node is one
 // Redis server or Redis Cluster. A tick is one job at one scheduled time, in whole milliseconds.
 //
 // By default a tick runs at most once, even if replicas crash or have wrong clocks and nodes
-// restart. It runs if one replica and a majority of the nodes are healthy when it is due. A job
-// that writes to your SQL database can instead commit each tick exactly once; see
-// [WithExactlyOnce]. docs/scheduling.md says which option handles which failure, and
+// restart. It runs if one replica and a majority of the nodes are healthy when it is due.
 // docs/guarantees.md lists the assumptions.
 //
 // [Pause], [Resume], [Trigger], [Rerun], [Cancel], [DropCatchUp], [Forget] and [Refresh] act on all
@@ -25,10 +24,13 @@
 //
 // # Scheduler, Locker or Elector
 //
-//   - [Scheduler] does everything described here. Each run gets a context and a [Tick].
-//   - [Locker.NewScheduler] replaces gocron.NewScheduler in any gocron program. Its ticks also run
-//     at most once, but a run is not notified if it loses its lock.
-//   - [Elector] lets one replica run all jobs. It depends on the replicas' clocks.
+//   - [Locker.NewScheduler] replaces gocron.NewScheduler, and suits most programs. With
+//     [RepeatUnfinished], it repeats the runs that a deploy or a crash interrupts. The guide is
+//     docs/gocron.md.
+//   - [Elector] lets one replica run all jobs. It records no ticks, obeys none of the actions above,
+//     and depends on the replicas' clocks. The guide is docs/elector.md.
+//   - [Scheduler] has its own API. It adds retries, timeouts and jobs from a table, and can commit
+//     each tick exactly once in your SQL database; see [WithExactlyOnce] and docs/scheduling.md.
 //
 // # Clocks
 //

@@ -2,7 +2,7 @@ package model
 
 import "github.com/quorumlock/quorumlock/integration/model/replicas"
 
-// mistakeRows show why docs/redis.md has its rules for failovers. Each row keeps all rules of the
+// mistakeRows show why docs/failovers.md has its rules for failovers. Each row keeps all rules of the
 // protocol, and breaks one of the manual.
 func mistakeRows() []Row {
 	row := func(name string, c replicas.Config, states int) Row {

@@ -1,10 +1,12 @@
 // Command locker is a gocron program whose replicas share its jobs; see docs/gocron.md. Start three
-// nodes as the README shows, and run it in two terminals.
+// nodes as the README shows, and run it in two terminals. Each logs the address of its status page.
 package main
 
 import (
 	"context"
 	"log"
+	"net"
+	"net/http"
 	"os"
 	"os/signal"
 	"syscall"
@@ -14,6 +16,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
 func main() {
@@ -31,6 +34,15 @@ func main() {
 		gocron.NewTask(func() { log.Print("building the report") }),
 		gocron.WithName("report")))
 	scheduler.Start()
+
+	handlers := status.ForLocker(locker)
+	mux := http.NewServeMux()
+	mux.Handle("/jobs", handlers.Page())
+	mux.Handle("/metrics", handlers.Metrics())
+	mux.Handle("/healthz", handlers.Health())
+	listener := must(net.Listen("tcp", "127.0.0.1:0")) // a free port for each replica
+	log.Printf("the status page is at http://%s/jobs", listener.Addr())
+	go func() { log.Print(http.Serve(listener, mux)) }()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	<-ctx.Done()

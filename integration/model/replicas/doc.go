@@ -13,7 +13,7 @@
 // # What the operator must do
 //
 // Servers are counted and not identified, so two primaries can each have a majority, even if the
-// address moves promptly. The model's operator therefore keeps the rules of docs/redis.md, except
+// address moves promptly. The model's operator therefore keeps the rules of docs/failovers.md, except
 // for a row's [Mistakes]. Clients that follow the address survive some of those. That needs an
 // address that moves for all of them at once, and a health check that has missed a server or found
 // a new dataset.

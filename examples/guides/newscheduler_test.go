@@ -1,0 +1,121 @@
+package guides
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+	"github.com/google/uuid"
+	"github.com/jonboulle/clockwork"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+func withOptionalRedis(
+	client *redlock.Client, options ...gocron.SchedulerOption,
+) (gocron.Scheduler, error) {
+	newScheduler := gocron.NewScheduler
+	if client != nil { // Redis is configured
+		locker, err := schedule.NewLocker(client)
+		if err != nil {
+			return nil, err
+		}
+		newScheduler = locker.NewScheduler
+	}
+	return newScheduler(options...)
+}
+
+// startGocron starts a scheduler with a job that is due every minute. client may be nil.
+func startGocron(
+	t *testing.T, client *redlock.Client, task gocron.Task, options ...gocron.SchedulerOption,
+) gocron.Scheduler {
+	scheduler, err := withOptionalRedis(client, options...)
+	check(t, err)
+	_, err = scheduler.NewJob(gocron.DurationJob(time.Minute), task, gocron.WithName("report"))
+	check(t, err)
+	scheduler.Start()
+	return scheduler
+}
+
+func TestAProgramRunsWithoutRedis(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ran := make(chan struct{})
+		scheduler := startGocron(t, nil, gocron.NewTask(func() { close(ran) }))
+		<-ran
+		check(t, scheduler.Shutdown())
+	})
+}
+
+func TestLocalJobsFollowAFakeClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var runs atomic.Int32
+		clock := clockwork.NewFakeClock()
+		local := gocron.WithGlobalJobOptions(gocron.WithDisabledDistributedJobLocker(true))
+		scheduler := startGocron(t, newClient(t, redlocktest.Start(t, 1)),
+			gocron.NewTask(func() { runs.Add(1) }), gocron.WithClock(clock), local)
+		synctest.Wait()
+		clock.Advance(time.Minute)
+		synctest.Wait()
+		if got := runs.Load(); got != 1 {
+			t.Errorf("got %d runs, want 1", got)
+		}
+		check(t, scheduler.Shutdown())
+	})
+}
+
+func TestAListenerTellsAFaultFromAnotherReplicasRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var faults atomic.Int32
+		listener := gocron.AfterLockError(func(_ uuid.UUID, job string, err error) {
+			if !errors.Is(err, schedule.ErrTickTaken) {
+				faults.Add(1)
+			}
+		})
+		nodes := redlocktest.Start(t, 1)
+		for range 2 {
+			scheduler := startGocron(t, newClient(t, nodes), gocron.NewTask(buildReport),
+				gocron.WithGlobalJobOptions(gocron.WithEventListeners(listener)))
+			defer func() { check(t, scheduler.Shutdown()) }()
+		}
+		time.Sleep(90 * time.Second)
+		if got := faults.Load(); got != 0 {
+			t.Errorf("got %d faults with a healthy node, want 0", got)
+		}
+		nodes.Node(0).Cut()
+		time.Sleep(80 * time.Second)
+		if got := faults.Load(); got != 2 {
+			t.Errorf("got %d faults in an outage, want one on each of 2 replicas", got)
+		}
+	})
+}
+
+func TestATaskCanFinishDuringShutdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		started := make(chan time.Time)
+		buildReport := func(ctx context.Context) error {
+			tick, _ := schedule.TickFromContext(ctx)
+			started <- tick.At
+			time.Sleep(20 * time.Second)
+			return ctx.Err()
+		}
+		task := gocron.NewTask(func(ctx context.Context) error {
+			return buildReport(context.WithoutCancel(ctx))
+		})
+		client := newClient(t, redlocktest.Start(t, 1))
+		scheduler := startGocron(t, client, task, gocron.WithStopTimeout(time.Minute))
+		at := <-started
+		check(t, scheduler.Shutdown())
+
+		got, err := schedule.Why(t.Context(), client, "report", at)
+		check(t, err)
+		if got.Fate != schedule.FateSucceeded {
+			t.Errorf("got %v, want succeeded", got)
+		}
+	})
+}
