@@ -37,6 +37,12 @@ func (c *Claims) ClaimTick(ctx context.Context, j Job, times gocronx.RunTimes) (
 	return c.open(j, g), nil
 }
 
+// Dropped leaves the tick that is due to the scans. They then check it even if the nodes lose their
+// data, and even if gocron fires the job no more.
+func (c *Claims) Dropped(j Job, times gocronx.RunTimes) {
+	c.tracker.track(j, times).Claimed(j.dueTick(times).At, claim.ErrTickUndecided)
+}
+
 // claimDue claims a tick that gocron has fired, and passes the result to the scans.
 func (c *Claims) claimDue(
 	ctx context.Context, j Job, tracked *trackedJob, t claim.Tick,

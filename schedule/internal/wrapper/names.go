@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/google/uuid"
-
 	"github.com/quorumlock/quorumlock/schedule/internal/locker"
 )
 
@@ -15,6 +13,17 @@ import (
 type namesakes struct {
 	byTime  map[int64]*lockedJob // by locker.Key.At
 	decided map[*lockedJob]bool  // a replica has taken their single tick; may be nil
+}
+
+// add adds a job, and marks those that share the name. A tick that is being claimed keeps its Grace.
+func (n *namesakes) add(j *lockedJob) {
+	j.sharesName.Store(len(n.byTime) > 0)
+	if len(n.byTime) == 1 {
+		for _, first := range n.byTime {
+			first.sharesName.CompareAndSwap(false, first.ticks.last().IsZero())
+		}
+	}
+	n.byTime[j.key().At] = j
 }
 
 // rivals returns the jobs that cannot keep the name beside a job with the given key.
@@ -42,7 +51,7 @@ func (t *lockedTable) addName(j *lockedJob) {
 	if t.names[j.Name] == nil {
 		t.names[j.Name] = &namesakes{byTime: make(map[int64]*lockedJob)}
 	}
-	t.names[j.Name].byTime[j.key().At] = j
+	t.names[j.Name].add(j)
 	delete(t.leftOut, j.key())
 }
 
@@ -110,20 +119,6 @@ func (t *lockedTable) onlyOfName(name string) *lockedJob {
 	return nil
 }
 
-// hasPendingNamesake reports whether another job of the name has a single tick that is to come.
-func (t *lockedTable) hasPendingNamesake(name string, id uuid.UUID) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if n := t.names[name]; n != nil {
-		for at, j := range n.byTime {
-			if at != 0 && j.ID != id && !n.decided[j] {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // allNames returns the names of the jobs that have ticks.
 func (t *lockedTable) allNames() []string {
 	t.mu.Lock()
@@ -146,7 +141,7 @@ func (t *lockedTable) ValidJobs() (jobs map[locker.Key]locker.Job, alive bool) {
 	maps.Copy(jobs, t.leftOut)
 	for _, n := range t.names {
 		for _, j := range n.byTime {
-			jobs[j.bound.Key] = j.bound
+			jobs[j.bound.Key] = j.forClaims()
 		}
 	}
 	return jobs, !t.closed

@@ -1,6 +1,7 @@
 package wrapper_test
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
@@ -71,5 +72,43 @@ func TestAJobThatCannotRepeatRefusesOnlyItsOwnOption(t *testing.T) {
 		defer plain.Stop()
 		_, err := plain.NewJob(lockertest.EveryHour(), emptyTask(), repeat)
 		f.wantRemedy(err, "NewScheduler")
+	})
+}
+
+func TestADrainingReplicaLeavesTheRepeatToItsSuccessor(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		a := f.program("a")
+		ctx, cancel := context.WithCancel(f.Context())
+		a.addTask(gocron.NewTask(a.work, ctx), schedule.RepeatUnfinished(true))
+		cancel()
+		f.UntilMinute(5.5)
+		a.Stop()
+		b := f.program("b")
+		b.addTask(gocron.NewTask(b.work), schedule.RepeatUnfinished(true))
+		f.UntilMinute(8)
+		f.wantFate(schedule.FateSucceeded, "")
+	})
+}
+
+func TestTicksThatALimitDropsInAnEmptyRestartAreCaughtUp(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a", gocron.WithLimitConcurrentJobs(1, gocron.LimitModeReschedule))
+		for _, name := range lockertest.Names(3) {
+			p.Job(name, lockertest.EveryHour(), time.Hour, 0, schedule.RepeatUnfinished(true))
+		}
+		f.SleepUntil(time.Hour - time.Second)
+		f.restartEmpty(3 * time.Second)
+		f.UntilMinute(65)
+		f.WantRunsAfter(0, time.Hour, time.Hour, time.Hour)
+	})
+}
+
+func TestACatchUpDoesNotWaitOutALongGrace(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a", gocron.WithLimitConcurrentJobs(1, gocron.LimitModeWait))
+		p.addTask(gocron.NewTask(p.work), schedule.RepeatUnfinished(true))
+		f.CutBetween(4.9, 6, p.Client)
+		f.UntilMinute(8)
+		f.wantFate(schedule.FateSucceeded, "")
 	})
 }

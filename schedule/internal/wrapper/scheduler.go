@@ -31,6 +31,7 @@ type lockedScheduler struct {
 	table   *lockedTable
 	turns   *runTurns
 	monitor *lockedMonitor
+	drain   drainWait
 
 	traits gocronx.SchedulerTraits
 	repeat []repeatOption // taken out of traits.JobOptions
@@ -109,7 +110,6 @@ func (s *lockedScheduler) Update(
 		return nil, s.refuse(traits.Name, err)
 	}
 	plan.hideTicks()
-	plan.sharesName = plan.hasSingleTime() && s.table.hasPendingNamesake(plan.Name, plan.ID)
 	j := newLockedJob(s, plan)
 	if j.isImmediate() {
 		j.requests.addStart() // gocron starts this run by itself
@@ -153,9 +153,7 @@ func (s *lockedScheduler) insert(
 	if err := s.checkRoom(j, replaced); err != nil {
 		return false, s.refuse(j.Name, err)
 	}
-	if old := s.table.byID(replaced); old != nil {
-		old.handBackWaitingTick()
-	}
+	old := s.table.byID(replaced)
 	defer close(j.added)
 	s.table.begin(j)
 	j.bound.Handle, err = gocronx.AddJob(s.Scheduler, replaced, when, j.gocronTask(),
@@ -166,6 +164,9 @@ func (s *lockedScheduler) insert(
 	if err != nil {
 		s.table.abort()
 		return false, err
+	}
+	if old != nil && s.isActive() {
+		j.handover.Store(new(j.takeOver(old)))
 	}
 	j.watchContext()
 	return s.table.commit(j), nil

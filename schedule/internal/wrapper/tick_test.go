@@ -1,6 +1,7 @@
 package wrapper_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -87,7 +88,7 @@ func TestRemindersOfOneNameEachRunOrAreReported(t *testing.T) {
 		_, err := a.NewJob(f.oneTimeAt(5*time.Minute), emptyTask(), gocron.WithName("job"))
 		f.wantRemedy(err, "WithName")
 		f.CutBetween(4.9, 6, a.Client, b.Client)
-		f.UntilMinute(8)
+		f.UntilMinute(68)
 		f.WantRunsAfter(0, time.Minute, 2*time.Minute)
 		f.WantReports("5 missed")
 	})
@@ -135,5 +136,59 @@ func TestLikelyMistakesGetOneWarningEach(t *testing.T) {
 				f.Errorf("got %q, want one line with %q", got, text)
 			}
 		}
+	})
+}
+
+func TestAnUpdateWithTheSameScheduleCostsNoTick(t *testing.T) {
+	t.Parallel()
+	t.Run("while the tick waits for Redis", func(t *testing.T) {
+		withFleet(t, func(f *fleet) {
+			p := f.program("a")
+			job := p.add(lockertest.EveryMinute(), 0)
+			go f.CutBetween(0.99, 1.1, p.Client)
+			f.UntilMinute(1.05)
+			p.add(lockertest.EveryMinute(), 0, gocron.WithIdentifier(job.ID()))
+			f.UntilMinute(3.5)
+			if got := f.Record.Runs("job"); len(got) != 3 {
+				f.Errorf("got the runs %v, want three", got)
+			}
+		})
+	})
+	t.Run("while the tick is queued", func(t *testing.T) {
+		withFleet(t, func(f *fleet) {
+			p := f.program("a", gocron.WithLimitConcurrentJobs(1, gocron.LimitModeWait))
+			job := p.addTask(emptyTask())
+			p.Job("other", f.oneTimeAt(4*time.Minute), time.Second, 4*time.Minute)
+			for _, minute := range []float64{6, 7} {
+				f.UntilMinute(minute)
+				p.addTask(gocron.NewTask(p.work), gocron.WithIdentifier(job.ID()))
+			}
+			f.UntilMinute(10)
+			f.WantRunsAfter(0, 4*time.Minute, 5*time.Minute)
+		})
+	})
+}
+
+func TestTheReminderThatWasAddedFirstWaitsToo(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a")
+		p.add(f.oneTimeAt(70*time.Second), 0)
+		p.add(f.oneTimeAt(time.Minute), time.Minute)
+		f.UntilMinute(3)
+		f.WantRunsAfter(0, time.Minute, 2*time.Minute)
+	})
+}
+
+func TestQueuedTicksOfADrainingReplicaStandBackTogether(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a", gocron.WithLimitConcurrentJobs(1, gocron.LimitModeWait))
+		ctx, cancel := context.WithCancel(f.Context())
+		for _, name := range lockertest.Names(2) {
+			_, err := p.NewJob(lockertest.EveryMinute(), gocron.NewTask(p.work, ctx), gocron.WithName(name))
+			f.Must(err)
+		}
+		cancel()
+		f.UntilMinute(1.9)
+		f.WantRunsAfter(0, 75*time.Second, 75*time.Second)
 	})
 }
