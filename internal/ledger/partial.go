@@ -116,6 +116,8 @@ func (h JobHistory) WasDropped(at time.Time, before JobHistory) Finding {
 		return Undecided
 	case !t.IsTick() && before.showsWaiting(at):
 		return Yes // the nodes keep only the newest records
+	case !t.IsTick() && h.partial != nil:
+		return Undecided // only a silent node can show whether it has run
 	case !t.IsTick():
 		return No // a node that was down during the catch-up had kept its list
 	case t.Status == StatusUnknown:

@@ -18,6 +18,9 @@ func (r Snapshot) Waiting() []time.Time {
 	return r.listed(waitingOf, vote.Majority(len(r.nodes)))
 }
 
+// WaitingOnAnyNode is like Waiting, but one node is enough.
+func (r Snapshot) WaitingOnAnyNode() []time.Time { return r.listed(waitingOf, 1) }
+
 func waitingOf(j *script.Job) []int64 { return j.Waiting }
 
 // WaitingForRun is like Waiting, for the ticks that wait for the previous run to end.

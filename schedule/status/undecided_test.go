@@ -92,6 +92,19 @@ func TestRunsThatOnlyASilentNodeHasAreNeitherDroppedNorUnknown(t *testing.T) {
 	})
 }
 
+func TestDropOfABacklogThatTooFewNodesShowIsNoSilentSuccess(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a, _, _ := withBacklog(f)
+		f.nodes[1].RestartEmpty()
+		f.nodes[2].Faults().Down(true)
+		time.Sleep(90 * time.Second) // several scans read the remaining list
+		ticks, err := schedule.DropCatchUp(f.Context(), a.client, "sync")
+		if err == nil && len(ticks) != 6 {
+			f.Errorf("got %d ticks and no error, want an error or the 6 waiting ticks", len(ticks))
+		}
+	})
+}
+
 func TestDropThatStaysUndecidedPointsToTheNodes(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		a, _, _ := withBacklog(f)

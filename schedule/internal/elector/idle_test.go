@@ -66,6 +66,15 @@ func TestAStandbyWarnsOnceOfAnIdleLeader(t *testing.T) {
 		e.sleepUntil(5 * time.Minute)
 		e.wantIdleWarnings(1)
 	})
+	inEachElection(t, "a crontab with pauses", func(e *election) {
+		e.crontab("0 20-25 * * * *")
+		leader := e.join()
+		e.join()
+		e.sleepUntil(82*time.Minute + 30*time.Second)
+		e.ok(leader.StopJobs())
+		e.sleepUntil(85 * time.Minute)
+		e.wantIdleWarnings(1)
+	})
 	inEachElection(t, "only the standby has a crontab", func(e *election) {
 		e.crontab("0 */2 * * * *")
 		e.join()

@@ -202,7 +202,7 @@ func (w *IdleWatch) continues(j *watchedJob, call time.Duration) bool {
 // must be on a whole minute too, and not at the Elector's own start.
 func (w *IdleWatch) hasFixedTimes(j *watchedJob, call time.Duration) bool {
 	jitter := max(j.firstAsked%time.Minute, j.idle.last%time.Minute, call%time.Minute)
-	interval := (call - j.idle.last).Round(time.Minute)
+	interval := max(call-j.idle.last, j.longestGap).Round(time.Minute)
 	firstWait := j.firstAsked - w.created
 	return jitter < minuteJitter && firstWait >= time.Second && firstWait <= interval-time.Second
 }
