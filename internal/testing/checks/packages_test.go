@@ -91,6 +91,7 @@ var testPackages = []string{
 	"redlock/internal/sim",
 	"schedule/internal/fleettest",
 	"schedule/internal/lockertest",
+	"schedule/internal/oracle",
 	"schedule/internal/ticksim",
 }
 

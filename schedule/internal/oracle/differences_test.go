@@ -1,0 +1,224 @@
+package oracle
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// A difference is a way in which NewScheduler may deviate from plain gocron. If it can, it adapts
+// the program that plain gocron gets, so that the comparison stays exact. Any function may be nil.
+type difference struct {
+	title string // as in docs/gocron.md
+
+	adaptScheduler func(*trial, *program)
+	adaptJob       func(*trial, *job)
+	expect         func(*trial, job, event, span) span
+	explains       func(*trial, job, notice) bool
+}
+
+var differences = []difference{
+	{title: "Intervals are aligned.", adaptJob: align, expect: expectOneRunPerInterval},
+	{title: "Runs of one name never overlap.", adaptJob: exclude, explains: isOverlap},
+	{title: "Ticks do not pile up.", expect: expectNoBacklog},
+	{title: "Each replica has its own start.", expect: expectStarts, explains: isLongWait},
+	{title: "Limits count for each replica.", adaptScheduler: multiplyLimit, adaptJob: multiplyRuns,
+		expect: expectOwnCounts},
+	{title: "Finished jobs are removed.", expect: expectRemoval, explains: isSpent},
+	{title: "Monitors see skips.", expect: expectSkips},
+	{title: "Lost work is reported.", explains: isLostWork},
+	{title: "Some jobs are refused.", adaptJob: markRefused, explains: isRefusal},
+}
+
+var anyNumber = span{0, math.MaxInt}
+
+func align(t *trial, j *job) {
+	j.aligned = t.aligns(*j)
+	j.startsByRunNow = j.AtStart && j.isInterval()
+}
+
+func (t *trial) aligns(j job) bool {
+	ownTimes := j.Kind == atEvery && j.OwnCron
+	return j.isInterval() && !ownTimes && j.StartAt == 0 && j.Runs == 0 &&
+		t.LimitMode != gocron.LimitModeReschedule
+}
+
+// expectOneRunPerInterval covers an interval with a start time that gets another length. The nodes
+// allow one run between two of its multiples, and the old schedule may have had that run.
+func expectOneRunPerInterval(t *trial, j job, e event, want span) span {
+	edits := t.actionsOn(j, edit)
+	if j.isInterval() && j.StartAt != 0 && len(edits) > 0 && e.window > edits[0].At {
+		return anyNumber
+	}
+	return want
+}
+
+func exclude(t *trial, j *job) { j.exclusive = j.Overruns > 0 && t.singletonMode(*j) == 0 }
+
+func isOverlap(t *trial, j job, n notice) bool {
+	return strings.HasSuffix(n.warning, " skipped") && j.Overruns > 0
+}
+
+// hasBacklog reports whether a waiting singleton has a long run at the given time.
+func (t *trial) hasBacklog(j job, at time.Duration) bool {
+	waits := t.singletonMode(j) == gocron.LimitModeWait && t.Limit == 0
+	return waits && slices.ContainsFunc(t.want.runsOf(j), func(r run) bool {
+		return r.start < at && at <= r.end
+	})
+}
+
+// expectNoBacklog allows one run in place of all those that have waited for a long run.
+func expectNoBacklog(t *trial, j job, e event, want span) span {
+	if e.class == ofRun && t.hasBacklog(j, e.window) {
+		want.least = min(want.least, 1)
+	}
+	return want
+}
+
+// startsIn reports whether gocron starts a job anew in the given window.
+func (t *trial) startsIn(j job, window time.Duration) bool {
+	starts := append(t.actionsOn(j, add, update, edit, stopJobs, deploy), action{At: t.Start})
+	return slices.ContainsFunc(starts, func(a action) bool {
+		return (a.At + a.For).Truncate(t.Window) == window
+	})
+}
+
+func expectStarts(t *trial, j job, e event, want span) span {
+	if e.class != ofRun || !j.runsAtStart() || !t.startsIn(j, e.window) {
+		return want
+	}
+	want.most *= t.replicas
+	if j.Kind == immediate || j.Runs > 0 { // these take turns, and the others can be skipped
+		want.least *= t.replicas
+	}
+	return want
+}
+
+func isLongWait(_ *trial, j job, n notice) bool {
+	return j.runsAtStart() && j.Overruns > 0 && strings.HasSuffix(n.warning, "is still waiting")
+}
+
+func multiplyLimit(t *trial, p *program) { p.Limit *= uint(t.replicas) }
+
+func multiplyRuns(t *trial, j *job) {
+	j.Runs *= uint(t.replicas)
+	if j.Runs > 0 && j.runsAtStart() { // expectStarts adds the first runs of the other replicas
+		j.Runs -= uint(t.replicas - 1)
+	}
+}
+
+// expectOwnCounts leaves open what depends on which replica has used up its runs.
+func expectOwnCounts(t *trial, j job, e event, want span) span {
+	if j.Runs == 0 || t.replicas == 1 {
+		return want
+	}
+	startsAgain := j.AtStart && t.does(j, stopJobs)
+	skipsStart := j.AtStart && j.SkipsBeat > 0
+	if e.class == ofList || startsAgain || skipsStart || t.does(j, runNow) {
+		return anyNumber
+	}
+	return want
+}
+
+func expectRemoval(t *trial, j job, e event, want span) span {
+	if since, ok := t.want.spent[j.Name]; ok && e.window >= since {
+		return anyNumber
+	}
+	isOver := j.Kind == immediate || t.does(j, cancelContext)
+	if e.class == ofList && j.isOneTime() && isOver {
+		return anyNumber
+	}
+	if j.Kind == immediate && j.Runs > 0 && t.does(j, runNow) { // its count has gone with it
+		return anyNumber
+	}
+	if strings.HasPrefix(e.text, "RunNow returns") && j.isOneTime() && t.runsNowInVain(j) {
+		return anyNumber
+	}
+	for _, a := range t.actionsOn(j, stopJobs) {
+		if j.Kind == immediate && (a.At+a.For).Truncate(t.Window) == e.window {
+			return span{} // gocron runs the job again at each Start
+		}
+	}
+	return want
+}
+
+// runsNowInVain reports whether RunNow is called after a job's stop time, or the end of its context.
+// gocron ignores such a call in silence.
+func (t *trial) runsNowInVain(j job) bool {
+	return slices.ContainsFunc(t.actionsOn(j, runNow), func(a action) bool {
+		isStopped := j.StopAt != 0 && j.StopAt < a.At
+		isCanceled := j.OwnContext && t.does(j, cancelContext)
+		return isStopped || isCanceled
+	})
+}
+
+func isSpent(t *trial, j job, n notice) bool {
+	_, spent := t.want.spent[j.Name]
+	isOver := spent || t.runsNowInVain(j)
+	return isOver && n.warning == "schedule: manual run not started"
+}
+
+func expectSkips(t *trial, j job, e event, want span) span {
+	canSkip := t.replicas > 1 || j.Overruns > 0
+	if e.class == ofSkip && canSkip {
+		return anyNumber
+	}
+	return want
+}
+
+// isLostWork accepts the report of a run that has panicked or was canceled, and of a tick that the
+// program has left out although it was due.
+func isLostWork(t *trial, j job, n notice) bool {
+	if n.err == nil {
+		return j.Result == panics && n.warning == "schedule: run failed"
+	}
+	runs := t.got.runsOf(j)
+	if errors.Is(n.err, schedule.ErrTickLost) {
+		return slices.ContainsFunc(runs, func(r run) bool { return r.canceled && n.tick <= r.end })
+	}
+	length := t.Window
+	if j.isInterval() && !t.aligns(j) { // the report names the start of the interval
+		length = j.Every
+	}
+	ran := slices.ContainsFunc(runs, func(r run) bool { return r.start.Truncate(t.Window) == n.tick })
+	return !ran && t.leavesOut(j, n.tick, n.tick+length)
+}
+
+// leavesOut reports whether the program itself can cost a job its tick in the given time.
+func (t *trial) leavesOut(j job, from, to time.Duration) bool {
+	for _, a := range t.actionsOn(j, stopJobs) {
+		wasOff := a.At < to || t.does(j, cancelContext)
+		if wasOff && from < a.At+a.For {
+			return true
+		}
+	}
+	countsFromStart := j.isInterval() && j.StartAt == 0 && !t.aligns(j)
+	for _, back := range t.actionsOn(j, update, edit, deploy) {
+		movesTick := countsFromStart && back.At < to
+		wasAway := slices.ContainsFunc(t.actionsOn(j, remove, removeByTag, cancelContext),
+			func(away action) bool { return away.At < to })
+		costsTick := movesTick || wasAway
+		if from < back.At && costsTick {
+			return true
+		}
+	}
+	endsItsWait := t.hasBacklog(j, from) && t.does(j, stopJobs, deploy, update, edit)
+	return endsItsWait || t.isCrowded(gocron.LimitModeReschedule)
+}
+
+func (j job) isRefused() bool {
+	countsFromStart := j.Stride > 1 && j.StartAt == 0
+	return j.Kind == random || j.FromCompletion || j.StartGrace || j.OwnLocker || countsFromStart
+}
+
+func markRefused(_ *trial, j *job) { j.refused = j.isRefused() }
+
+func isRefusal(_ *trial, j job, n notice) bool {
+	return j.isRefused() && strings.Contains(n.warning, "refused")
+}

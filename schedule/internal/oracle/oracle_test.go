@@ -1,0 +1,69 @@
+package oracle
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/quorumlock/quorumlock/internal/testing/long"
+	"github.com/quorumlock/quorumlock/internal/testing/seeded"
+)
+
+func TestPrograms(t *testing.T) {
+	t.Parallel()
+	first := seeded.Number(t, "QUORUMLOCK_SEED", 1)
+	for i := range seeded.Number(t, "QUORUMLOCK_PROGRAMS", long.Size[uint64](300, 20)) {
+		seed := first + i
+		for _, replicas := range []int{1, 3} {
+			t.Run(fmt.Sprintf("seed=%d/replicas=%d", seed, replicas), func(t *testing.T) {
+				trial := &trial{program: draw(seed), replicas: replicas, allowed: differences}
+				if violations := seeded.Simulate(t, seed, trial.run); len(violations) > 0 {
+					t.Errorf("\n%v\n%s", trial.program, strings.Join(violations, "\n"))
+				}
+			})
+		}
+	}
+}
+
+// This also shows that the comparison can fail.
+func TestEachDifferenceIsNeeded(t *testing.T) {
+	t.Parallel()
+	long.Test(t)
+	const seeds = 1000
+	for i, d := range differences {
+		others, needed := slices.Delete(slices.Clone(differences), i, i+1), false
+		for seed := uint64(1); seed <= seeds && !needed; seed++ {
+			seeded.Simulate(t, seed, func(trace *seeded.Trace) []string {
+				trial := &trial{program: draw(seed), replicas: 3, allowed: others}
+				needed = len(trial.run(trace)) > 0
+				return nil
+			})
+		}
+		if !needed {
+			t.Errorf("%d programs pass without the difference %q: delete it", seeds, d.title)
+		}
+	}
+}
+
+func TestTheGuideListsTheSameDifferences(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../../docs/gocron.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(page), "# Differences from gocron\n")
+	section, _, _ = strings.Cut(section, "\n#")
+	var got, want []string
+	for _, item := range regexp.MustCompile(`(?m)^- \**([^*\n]+)`).FindAllStringSubmatch(section, -1) {
+		got = append(got, item[1])
+	}
+	for _, d := range differences {
+		want = append(want, d.title)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("\"Differences from gocron\" in docs/gocron.md lists\n%q, want\n%q", got, want)
+	}
+}

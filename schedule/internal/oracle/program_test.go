@@ -1,0 +1,210 @@
+package oracle
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+)
+
+// A program says what each replica of a service does. Its times count from Origin.
+type program struct {
+	Origin time.Time     // in the scheduler's location
+	Beat   time.Duration // ticks are a whole number of beats apart
+	Window time.Duration // events within one window count as simultaneous
+	Start  time.Duration
+	End    time.Duration
+
+	Stagger   time.Duration // between the starts of two replicas
+	RoundTrip time.Duration
+
+	Limit     uint
+	LimitMode gocron.LimitMode
+	Singleton gocron.LimitMode // a global job option
+	Monitors  bool
+	Extras    bool // a clock, a logger and a stop timeout
+
+	jobs    []job
+	actions []action
+}
+
+// A job is the arguments of NewJob. Zero values leave an option out.
+type job struct {
+	Name    string
+	Unnamed bool // gocron does not get Name
+	Late    bool // an action adds the job
+
+	Kind   kind
+	Every  time.Duration   // of an interval or a crontab
+	Offset time.Duration   // of a crontab, within its beat
+	Times  []time.Duration // of a calendar or one-time job
+	Twin   time.Duration   // the time of a second one-time job with the same name
+	Stride uint            // in days, weeks or months
+
+	AtStart    bool
+	StartAt    time.Duration
+	StartPast  bool // StartAt may have passed
+	StartInUTC bool
+	StopAt     time.Duration
+	Runs       uint
+	Singleton  gocron.LimitMode
+	DST        gocron.DaylightSavingsTimePolicy
+	OwnCron    bool
+	OwnID      bool
+	OwnContext bool
+	Local      bool
+
+	FromCompletion bool
+	StartGrace     bool
+	OwnLocker      bool
+
+	Listeners bool
+	SkipsBeat int  // a listener skips the runs of this beat
+	RunsAgain bool // a listener calls RunNow once
+
+	Signature signature
+	Result    result
+	Takes     time.Duration
+	Overruns  time.Duration // replaces Takes, and is longer than a beat
+	OnlyBeat  int           // only the runs that start in this beat overrun
+
+	// Differences set these for plain gocron.
+	aligned        bool
+	startsByRunNow bool // in place of WithStartImmediately, which moves the ticks of an interval
+	exclusive      bool
+	refused        bool
+}
+
+// A kind is a job definition.
+type kind string
+
+const (
+	duration     kind = "duration"
+	atEvery      kind = "@every"
+	random       kind = "random"
+	crontab      kind = "crontab"
+	zonedCrontab kind = "crontab with a zone and seconds"
+	daily        kind = "daily"
+	weekly       kind = "weekly"
+	monthly      kind = "monthly"
+	oneTime      kind = "one-time"
+	immediate    kind = "immediate"
+)
+
+// A signature is the type of a task's function.
+type signature string
+
+const (
+	withContext   signature = "context"
+	withArguments signature = "arguments"
+	withoutResult signature = "no result"
+	ownContext    signature = "own context"
+	bare          signature = "bare"
+)
+
+// A result is how a task ends, unless it is canceled.
+type result string
+
+const (
+	succeeds result = "succeeds"
+	fails    result = "fails"
+	panics   result = "panics"
+)
+
+// An action is a call that all replicas make at the same time. Only the first calls RunNow.
+type action struct {
+	At   time.Duration
+	Verb verb
+	Job  string
+	For  time.Duration // from StopJobs to Start
+}
+
+type verb string
+
+const (
+	add           verb = "NewJob"
+	update        verb = "Update"
+	edit          verb = "Update with other times"
+	remove        verb = "RemoveJob"
+	removeByTag   verb = "RemoveByTags"
+	runNow        verb = "RunNow"
+	cancelContext verb = "cancel the context"
+	stopJobs      verb = "StopJobs"
+	deploy        verb = "deploy"
+)
+
+func (j job) isInterval() bool { return j.Kind == duration || j.Kind == atEvery }
+func (j job) isOneTime() bool  { return j.Kind == oneTime || j.Kind == immediate }
+
+// runsAtStart reports whether gocron fires the job as soon as it can.
+func (j job) runsAtStart() bool { return j.AtStart || j.Kind == immediate }
+
+// edited returns the job with other times.
+func (j job) edited(beat time.Duration) job {
+	j.Every = j.Every%(3*beat) + beat
+	j.Times = slices.Clone(j.Times)
+	for i := range j.Times {
+		j.Times[i] += beat
+	}
+	return j
+}
+
+func (p program) at(offset time.Duration) time.Time { return p.Origin.Add(offset) }
+func (p program) now() time.Duration                { return time.Since(p.Origin) }
+
+// isInBeat reports whether the given beat is in progress. Beat 0 stands for none.
+func (p program) isInBeat(beat int) bool { return beat > 0 && int(p.now()/p.Beat) == beat }
+
+// isCrowded reports whether the program's jobs can reach a limit with the given mode.
+func (p program) isCrowded(mode gocron.LimitMode) bool {
+	return p.LimitMode == mode && p.Limit < roomyLimit
+}
+
+// job returns a job by its own name, or by the one that gocron has given it.
+func (p program) job(name string) job {
+	for _, j := range p.jobs {
+		hasDefaultName := j.Unnamed && strings.Contains(name, "/")
+		if j.Name == name || hasDefaultName {
+			return j
+		}
+	}
+	return job{}
+}
+
+// actionsOn returns the actions with one of the verbs that concern a job.
+func (p program) actionsOn(j job, verbs ...verb) (found []action) {
+	for _, a := range p.actions {
+		concerns := a.Job == "" || a.Job == j.Name
+		if concerns && slices.Contains(verbs, a.Verb) {
+			found = append(found, a)
+		}
+	}
+	return found
+}
+
+func (p program) does(j job, verbs ...verb) bool { return len(p.actionsOn(j, verbs...)) > 0 }
+
+func (p program) String() string {
+	lines := []string{describe(p)}
+	for _, j := range p.jobs {
+		lines = append(lines, describe(j))
+	}
+	for _, a := range p.actions {
+		lines = append(lines, describe(a))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// describe lists the exported fields of a struct that are set.
+func describe(v any) string {
+	words := []string{reflect.TypeOf(v).Name()}
+	for field, value := range reflect.ValueOf(v).Fields() {
+		if field.IsExported() && !value.IsZero() {
+			words = append(words, fmt.Sprintf("%s=%v", field.Name, value))
+		}
+	}
+	return strings.Join(words, " ")
+}
