@@ -87,7 +87,7 @@ func (j *lockedJob) runAgain() error {
 	}
 	plan := j.jobPlan
 	plan.Schedule = gocron.OneTimeJobSchedule{}
-	plan.options = gocronx.WithoutBounds(plan.options)
+	plan.options = gocronx.WithoutStartTime(plan.options)
 	again := newLockedJob(j.scheduler, plan)
 	again.lastRun = j.lastRun
 	again.requests.add(byRunNow, time.Time{})

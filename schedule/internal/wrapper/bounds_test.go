@@ -1,0 +1,61 @@
+package wrapper_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+)
+
+func (f *fleet) atMinutesOneAndTwo() gocron.JobDefinition {
+	return gocron.OneTimeJob(gocron.OneTimeJobStartDateTimes(f.At(time.Minute), f.At(2*time.Minute)))
+}
+
+func TestALateStartReportsOnlyTheTimesThatAReplicaShouldHaveRun(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		stop  time.Duration
+		local bool
+		want  []string
+	}{
+		"a stop time before both times": {stop: 30 * time.Second},
+		"a stop time between them":      {stop: 90 * time.Second, want: []string{"1 missed"}},
+		"a job of every replica":        {stop: time.Hour, local: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				p := f.program("a")
+				f.Must(p.StopJobs())
+				p.add(f.atMinutesOneAndTwo(), 0, gocron.WithDisabledDistributedJobLocker(c.local),
+					gocron.WithStopAt(gocron.WithStopDateTime(f.At(c.stop))))
+				f.UntilMinute(3)
+				p.Start()
+				f.UntilMinute(6)
+				f.WantReports(c.want...)
+			})
+		})
+	}
+}
+
+func TestATimeAfterTheLastLimitedRunIsNotMissed(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		f.program("a").add(f.atMinutesOneAndTwo(), 3*time.Minute, gocron.WithLimitedRuns(1))
+		f.UntilMinute(6)
+		f.WantRunsAfter(0, time.Minute)
+		f.WantReports()
+	})
+}
+
+func TestRunNowDoesNotRunAFinishedJobAfterItsStopTime(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		f.UntilMinute(1)
+		job := f.program("a").add(immediately(), 0,
+			gocron.WithStopAt(gocron.WithStopDateTime(f.At(2*time.Minute))))
+		f.UntilMinute(3)
+		if job.RunNow() == nil {
+			f.Errorf("RunNow got no error, want one for the stop time")
+		}
+		f.UntilMinute(4)
+		f.WantRunsAfter(0, time.Minute)
+	})
+}
