@@ -25,7 +25,8 @@ type difference struct {
 
 var differences = []difference{
 	{title: "Intervals are aligned.", adaptJob: align, expect: expectOneRunPerInterval},
-	{title: "Runs of one name never overlap.", adaptJob: exclude, explains: isOverlap},
+	{title: "Runs of one name never overlap.", adaptJob: exclude, expect: expectWaitingReminder,
+		explains: isOverlap},
 	{title: "Ticks do not pile up.", expect: expectNoBacklog},
 	{title: "Each replica has its own start.", expect: expectStarts, explains: isLongWait},
 	{title: "Limits count for each replica.", adaptScheduler: multiplyLimit, adaptJob: multiplyRuns,
@@ -60,6 +61,15 @@ func expectOneRunPerInterval(t *trial, j job, e event, want span) span {
 }
 
 func exclude(t *trial, j *job) { j.exclusive = j.Overruns > 0 && t.singletonMode(*j) == 0 }
+
+// expectWaitingReminder covers the only time of a one-time job, which waits for a manual run.
+func expectWaitingReminder(t *trial, j job, e event, want span) span {
+	hasManualRun := j.AtStart || t.does(j, runNow)
+	if j.Kind == oneTime && j.Overruns > 0 && hasManualRun && e.window >= slices.Max(j.Times) {
+		return anyNumber
+	}
+	return want
+}
 
 func isOverlap(t *trial, j job, n notice) bool {
 	return strings.HasSuffix(n.warning, " skipped") && j.Overruns > 0
@@ -131,10 +141,13 @@ func expectRemoval(t *trial, j job, e event, want span) span {
 		return anyNumber
 	}
 	isOver := j.Kind == immediate || t.does(j, cancelContext)
-	if e.class == ofList && j.isOneTime() && isOver {
+	needsJob := e.class == ofList || e.class == ofSkip
+	if needsJob && j.isOneTime() && isOver {
 		return anyNumber
 	}
-	if j.Kind == immediate && j.Runs > 0 && t.does(j, runNow) { // its count has gone with it
+	// The handle of a finished job knows neither its count of runs, nor of a later removal.
+	isForgotten := j.Runs > 0 || t.does(j, remove, removeByTag)
+	if j.Kind == immediate && isForgotten && t.does(j, runNow) {
 		return anyNumber
 	}
 	if strings.HasPrefix(e.text, "RunNow returns") && j.isOneTime() && t.runsNowInVain(j) {
@@ -148,8 +161,8 @@ func expectRemoval(t *trial, j job, e event, want span) span {
 	return want
 }
 
-// runsNowInVain reports whether RunNow is called after a job's stop time, or the end of its context.
-// gocron ignores such a call in silence.
+// runsNowInVain reports whether RunNow is called after a job's stop time, or the end of its
+// context. gocron ignores such a call in silence.
 func (t *trial) runsNowInVain(j job) bool {
 	return slices.ContainsFunc(t.actionsOn(j, runNow), func(a action) bool {
 		isStopped := j.StopAt != 0 && j.StopAt < a.At

@@ -23,7 +23,7 @@ type record struct {
 	events  map[event]int
 	runs    []run
 	notices []notice
-	spent   map[string]time.Duration // by job: the first window in which it started without a tick left
+	spent   map[string]time.Duration // by job: the window of its first start without a tick left
 }
 
 func newRecord(service string, p program, trace *seeded.Trace) *record {
