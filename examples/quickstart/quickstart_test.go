@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
@@ -67,6 +69,10 @@ func TestTheReadmeWorksAsTyped(t *testing.T) {
 		t.Parallel()
 		runElectors(t, folder, env)
 	})
+	t.Run("the program on NewScheduler serves its page, metrics and health", func(t *testing.T) {
+		t.Parallel()
+		runLocker(t, folder, env)
+	})
 	hanging := strings.Replace(program, "return ctx.Err()", "time.Sleep(time.Minute)\n\treturn nil", 1)
 	t.Run("one Ctrl-C stops the program while a job hangs", func(t *testing.T) {
 		t.Parallel()
@@ -109,6 +115,29 @@ func runElectors(t *testing.T, folder string, env []string) {
 	standby.waitForLine(t, firstRunTimeout, "sending the newsletter")
 	standby.interrupt(t)
 	standby.waitForExit(t, exitTimeout)
+}
+
+// runLocker runs the README's program on Locker.NewScheduler, and asks each of its handlers.
+func runLocker(t *testing.T, folder string, env []string) {
+	long.Test(t)
+	node := redisproc.ForTest(t, 1)[0]
+	p := start(t, folder, env, withNode(t, read(t, "../guides/locker/main.go"), node))
+	p.waitForLine(t, firstRunTimeout, "importing the orders")
+	site := regexp.MustCompile(`http://127\.0\.0\.1:\d+`).FindString(p.output.String())
+	for path, want := range map[string]string{"/jobs": "every day at 03:00", "/healthz": "of 1 node",
+		"/metrics": `quorumlock_job_next_time_seconds{quorumlock_job_name="report"}`} {
+		response, err := http.Get(site + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, err := io.ReadAll(response.Body)
+		response.Body.Close()
+		if err != nil || !strings.Contains(string(body), want) {
+			t.Errorf("%s: got %s, %v; want %q", path, body, err, want)
+		}
+	}
+	p.interrupt(t)
+	p.waitForExit(t, exitTimeout)
 }
 
 // readmeCommands returns the part of the README that the pattern's group matches.
