@@ -15,6 +15,9 @@
 //	Watch      with a client                 quorumlock.node.*, quorumlock.quorum.size
 //	WatchJobs  with a scheduler              quorumlock.job.owed.*
 //
+// A gocron program on Locker.NewScheduler passes Ticks to schedule.WithLockerObserver, and wraps
+// its tasks as [Telemetry.Run] shows. Its jobs owe no ticks, so it needs no WatchJobs.
+//
 // The metrics describe only this process. Alert on the state of a job across all replicas, which
 // Metrics in package schedule/status reports. Each instrument's description says what it measures.
 //

@@ -30,6 +30,13 @@ var errNoReturn = errors.New("the run panicked or called runtime.Goexit")
 //
 // The span has the status Error if the run returns an error, panics, or loses its lock. Errors and
 // panics reach the scheduler unchanged. Run returns nil for a nil function, which Add rejects.
+//
+// Under Locker.NewScheduler, call the result from the task, and name the job with gocron.WithName:
+//
+//	task := gocron.NewTask(func(ctx context.Context) error {
+//		tick, _ := schedule.TickFromContext(ctx)
+//		return telemetry.Run(report)(ctx, tick)
+//	})
 func (t *Telemetry) Run(
 	run func(context.Context, schedule.Tick) error,
 ) func(context.Context, schedule.Tick) error {

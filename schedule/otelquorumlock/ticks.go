@@ -39,8 +39,9 @@ func newTickMetrics(in *instruments) tickMetrics {
 	}
 }
 
-// Ticks returns a new observer for schedule.WithObserver. A scheduler does not log missed ticks if
-// its observer has a Missed function, so this observer both counts and logs them.
+// Ticks returns a new observer for schedule.WithObserver or schedule.WithLockerObserver. A
+// scheduler does not log missed ticks if its observer has a Missed function, so this observer both
+// counts and logs them.
 func (t *Telemetry) Ticks() *schedule.Observer {
 	return &schedule.Observer{Started: t.started, Ended: t.ended, Skipped: t.skipped, Missed: t.missed}
 }
