@@ -22,6 +22,9 @@ type event struct {
 	Replica string
 	Tick    schedule.Tick
 	When    time.Time
+
+	Earlier int  // in a report of testdata/gocron: TickEvent.Earlier
+	Lost    bool // in such a report: the error matches ErrTickLost
 }
 
 // A cluster is some Redis nodes, and the events of all replicas that use them.

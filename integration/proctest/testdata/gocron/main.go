@@ -1,0 +1,130 @@
+// Command gocron is like ../replica, but a gocron program on Locker.NewScheduler. It has a named
+// crontab, a named interval and an unnamed interval, all with the same period. This file must also
+// compile with v0.9.0.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+var (
+	name   = flag.String("name", "", "name of the replica")
+	period = flag.Duration("period", time.Minute, "period of the jobs; must divide a minute")
+	takes  = flag.Duration("takes", 0, "duration of each run")
+	ttl    = flag.Duration("ttl", 0, "TTL of the client's locks")
+	limit  = flag.Uint("limit", 0, "limit of concurrent jobs, with LimitModeWait; 0: none")
+)
+
+// jobOptions returns the options of all jobs. ticks.go replaces it.
+var jobOptions = func() []gocron.JobOption { return nil }
+
+// tickOf returns the tick of a run. ticks.go replaces it. In v0.9.0 a task does not learn its tick,
+// which is the period that contains the last time at which this replica's timer was due.
+var tickOf = func(_ context.Context, job string) schedule.Tick {
+	first := firstDue()[job]
+	due := first.Add(time.Since(first).Truncate(*period))
+	return schedule.Tick{Job: job, At: due.Truncate(*period)}
+}
+
+// firstDue returns one of the first scheduled times of each job.
+var firstDue func() map[string]time.Time
+
+func main() {
+	flag.Parse()
+	client, err := redlock.New(redlock.Config{Addrs: flag.Args(), Identity: *name, TTL: *ttl,
+		NodeTimeout: *ttl / 4}) // the maximum, because the machine may be busy
+	check(err)
+	s := newScheduler(client)
+	firstDue = sync.OnceValue(func() map[string]time.Time { return previousRuns(s) })
+	s.Start()
+	firstDue()
+	write(event{Kind: "ready"})
+	_, _ = io.Copy(io.Discard, os.Stdin)
+	check(s.Shutdown())
+	check(client.Close())
+}
+
+func newScheduler(client *redlock.Client) gocron.Scheduler {
+	locker, err := schedule.NewLocker(client, schedule.WithMissed(func(e schedule.TickEvent) {
+		log.Print(e.Err)
+		write(event{Kind: "reported", Tick: e.Tick, Earlier: e.Earlier,
+			Lost: errors.Is(e.Err, schedule.ErrTickLost)})
+	}))
+	check(err)
+	options := []gocron.SchedulerOption{gocron.WithLocation(time.UTC),
+		gocron.WithGlobalJobOptions(jobOptions()...)}
+	if *limit > 0 {
+		options = append(options, gocron.WithLimitConcurrentJobs(*limit, gocron.LimitModeWait))
+	}
+	s, err := locker.NewScheduler(options...)
+	check(err)
+	_, err = s.NewJob(gocron.CronJob(fmt.Sprintf("*/%.0f * * * * *", period.Seconds()), true),
+		gocron.NewTask(run, "crontab"), gocron.WithName("crontab"))
+	check(err)
+	_, err = s.NewJob(gocron.DurationJob(*period), gocron.NewTask(run, "interval"),
+		gocron.WithName("interval"))
+	check(err)
+	_, err = s.NewJob(gocron.DurationJob(*period), gocron.NewTask(unnamed))
+	check(err)
+	return s
+}
+
+// previousRuns returns for each job the time one period before its next run.
+func previousRuns(s gocron.Scheduler) map[string]time.Time {
+	times := make(map[string]time.Time)
+	for _, job := range s.Jobs() {
+		next, err := job.NextRun()
+		check(err)
+		times[job.Name()] = next.Add(-*period)
+	}
+	return times
+}
+
+func unnamed(ctx context.Context) error { return run(ctx, "main.unnamed") }
+
+// run writes "ended" only if it has finished its work.
+func run(ctx context.Context, job string) error {
+	tick := tickOf(ctx, job)
+	write(event{Kind: "began", Tick: tick})
+	select {
+	case <-time.After(*takes):
+		write(event{Kind: "ended", Tick: tick})
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+type event struct {
+	Kind, Replica string
+	Tick          schedule.Tick
+	When          time.Time
+	Earlier       int
+	Lost          bool
+}
+
+func write(e event) {
+	e.Replica = *name
+	e.When = time.Now()
+	check(json.NewEncoder(os.Stdout).Encode(e))
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
