@@ -28,6 +28,9 @@ import (
 var suites = map[string]func(context.Context, *run) (report.Table, error){
 	"locks": locks, "handoff": handoffs, "election": elections, "tick": ticks, "fleet": fleet,
 	"idle": idle, "elector": electors, "burst": bursts,
+	"gocron": func(ctx context.Context, r *run) (report.Table, error) {
+		return schedulers.MeasurePrograms(ctx, r.progress)
+	},
 	"schedulers": func(ctx context.Context, r *run) (report.Table, error) {
 		result, err := schedulers.Measure(ctx, r.progress)
 		for _, failure := range result.Failures() {
@@ -37,7 +40,8 @@ var suites = map[string]func(context.Context, *run) (report.Table, error){
 	},
 }
 
-const suiteNames = "locks, handoff, election, tick, burst, fleet, idle, schedulers or elector"
+const suiteNames = "locks, handoff, election, tick, burst, fleet, idle, schedulers, gocron" +
+	" or elector"
 
 const (
 	defaultNodes = 5

@@ -8,6 +8,9 @@
 // short-ttl or overlap, to change the options of quorumlock. Each line of output is an event of
 // bench/internal/schedulers.
 //
+// The libraries redis-lock, newscheduler and repeat instead run the gocron program of program.go.
+// They ignore FIRST-TICK, and their variant is crontab or interval.
+//
 // The program is outside ./bench so that the tests of the benchmark do not compile River.
 package main
 
@@ -22,6 +25,8 @@ import (
 	redislock "github.com/go-co-op/gocron-redis-lock/v2"
 	"github.com/go-co-op/gocron/v2"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/schedule"
 )
 
 func main() {
@@ -40,7 +45,8 @@ type startFunc func(ctx context.Context, s store, j job) (stop func() error, err
 func run(ctx context.Context, args []string) error {
 	libraries := map[string]startFunc{
 		"quorumlock": startQuorumlock, "once": startOnce, "gocron": startGocron, "river": startRiver,
-		"dbos": startDBOS,
+		"dbos": startDBOS, "redis-lock": startOnRedisLock, "newscheduler": onNewScheduler(),
+		"repeat": onNewScheduler(schedule.RepeatUnfinished(true)),
 	}
 	s := store{os.Getenv("QUORUMLOCK_BENCH_REDIS"), os.Getenv("QUORUMLOCK_BENCH_POSTGRES")}
 	if len(args) != 3 || libraries[args[0]] == nil || s == (store{}) {
@@ -80,13 +86,17 @@ func (j job) run(tick time.Time) {
 	emit("end", tick, 0)
 }
 
-func startGocron(_ context.Context, s store, j job) (func() error, error) {
+func newRedisLockScheduler(s store) (gocron.Scheduler, error) {
 	locker, err := redislock.NewRedisLocker(redis.NewClient(&redis.Options{Addr: s.redis}),
 		redislock.WithTries(1))
 	if err != nil {
 		return nil, err
 	}
-	scheduler, err := gocron.NewScheduler(gocron.WithDistributedLocker(locker))
+	return gocron.NewScheduler(gocron.WithDistributedLocker(locker))
+}
+
+func startGocron(_ context.Context, s store, j job) (func() error, error) {
+	scheduler, err := newRedisLockScheduler(s)
 	if err != nil {
 		return nil, err
 	}

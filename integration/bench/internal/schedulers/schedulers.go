@@ -5,6 +5,8 @@
 // wait, so they all run at once, and go through these phases together:
 //
 //	start ─> warm-up ─> quiet ticks (delay) ─> fault, and the ticks after it ─> late reports
+//
+// MeasurePrograms does the same for one gocron program, on gocron-redis-lock and on NewScheduler.
 package schedulers
 
 import (
@@ -112,7 +114,7 @@ func newServices(program string, now time.Time) (all []*service) {
 	for _, f := range faults {
 		for _, s := range compared {
 			if s.measures(f) {
-				all = append(all, &service{scheduler: s, fault: f, program: program,
+				all = append(all, &service{scheduler: s, fault: f, program: program, runTime: runTime,
 					group: replicaproc.Group[event]{Decode: decode}})
 			}
 		}
@@ -191,7 +193,7 @@ func Measure(ctx context.Context, progress func(string, ...any)) (r Result, err 
 // checkOnce returns an error for each service in which quorumlock ran a tick twice, even one that
 // the table does not count. For another library, that is only a result.
 func checkOnce(services []*service) (err error) {
-	judged := map[string]string{quorumlock: started, once: committed}
+	judged := map[string]string{quorumlock: started, once: committed, newScheduler: started}
 	for _, s := range services {
 		var runs ticktest.Record
 		for _, e := range s.recorded() {

@@ -24,14 +24,15 @@ func TestTicksAreCountedByOutcome(t *testing.T) {
 			Tally{Lost: 3, Silent: 3}},
 		"a second start counts once and has no delay": {
 			[]event{e(started, 10, 5), e(started, 10, 7), e(started, 10, 8), e(ended, 10, 0)},
-			Tally{Twice: 1, Lost: 2, Silent: 2, Delays: []time.Duration{5}}},
+			Tally{Twice: 1, Repeats: 2, Lost: 2, Silent: 2, Delays: []time.Duration{5}}},
 		"an interrupted run is lost unless it is retained": {
 			[]event{e(started, 10, 1), e(started, 11, 2), e(retained, 11, 0), e(reported, 12, 0)},
 			Tally{Lost: 2, Silent: 1, Retained: 1, Delays: []time.Duration{1, 2}}},
 		"with a transaction, the commits count": {
 			[]event{e(started, 10, 1), e(started, 10, 1), e(committed, 10, 0), e(started, 11, 2),
 				e(started, 11, 2), e(committed, 11, 0), e(committed, 11, 0), e(started, 12, 3)},
-			Tally{Twice: 1, RolledBack: 1, Lost: 1, Silent: 1, Delays: []time.Duration{1, 2, 3}}},
+			Tally{Twice: 1, Repeats: 1, RolledBack: 1, Lost: 1, Silent: 1,
+				Delays: []time.Duration{1, 2, 3}}},
 		"a report of a finished tick covers no other": {
 			[]event{e(ended, 11, 0), e(reported, 11, 0)}, Tally{Lost: 2, Silent: 2}},
 		"a report covers only as many earlier ticks as it counts": {
@@ -49,8 +50,8 @@ func TestTicksAreCountedByOutcome(t *testing.T) {
 func TestARepeatedTickOfQuorumlockIsAnError(t *testing.T) {
 	t.Parallel()
 	for c, want := range map[struct{ library, kind string }]bool{
-		{quorumlock, started}: true, {once, committed}: true,
-		{once, started}: false, {gocron, started}: false,
+		{quorumlock, started}: true, {once, committed}: true, {newScheduler, started}: true,
+		{once, started}: false, {gocron, started}: false, {repeating, started}: false,
 	} {
 		s := &service{scheduler: scheduler{library: c.library}, err: errors.New("a later failure"),
 			stored: []event{{kind: c.kind, tick: 10}, {kind: c.kind, tick: 10}}}

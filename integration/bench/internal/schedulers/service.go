@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -23,7 +24,8 @@ type service struct {
 	fault     fault
 	program   string    // benchreplica
 	first     time.Time // the first tick
-	err       error     // why the service has no result
+	runTime   time.Duration
+	err       error // why the service has no result
 
 	nodes    redisproc.Nodes
 	database *postgres.Server // nil if the scheduler needs none
@@ -50,7 +52,8 @@ func (s *service) startServers(ctx context.Context) (err error) {
 			redisproc.WithConfig("appendonly yes"))
 	}
 	// Admit would record the default MaxTTL on the node. A short quarantine ends during the warm-up.
-	if err == nil && (library == quorumlock || library == once) && s.scheduler.variant != shortTTL {
+	isOurs := slices.Contains([]string{quorumlock, once, newScheduler, repeating}, library)
+	if err == nil && isOurs && s.scheduler.variant != shortTTL {
 		err = peers.Admit(ctx, s.nodes.Addrs())
 	}
 	return err
@@ -72,7 +75,7 @@ func (s *service) addReplica(ctx context.Context) (err error) {
 		env = append(env, "QUORUMLOCK_BENCH_POSTGRES="+s.database.URL())
 	}
 	cmd := exec.Command(s.program, s.scheduler.library, s.first.Format(time.RFC3339Nano),
-		runTime.String())
+		s.runTime.String())
 	cmd.Env = env
 	r, err := s.group.Start("a replica", cmd)
 	if err != nil {
@@ -98,7 +101,9 @@ func (s *service) inject(ctx context.Context, from int64) error {
 		return s.killReplica(ctx, from)
 	case rollingDeploy:
 		return s.deploy(ctx)
-	case serverRestart:
+	case deployInRun:
+		return s.deployDuringRun(ctx, from)
+	case serverRestart, restartWhenDue:
 		return s.restart(ctx, s.nodes[:min(1, len(s.nodes))])
 	case redisWiped:
 		return s.wipe(ctx, from)
@@ -117,9 +122,9 @@ func (s *service) killReplica(ctx context.Context, from int64) (err error) {
 	if s.scheduler.library == river {
 		leader, err = s.await(ctx, func(e event) bool { return e.kind == lead && e.tick >= from })
 	}
-	victim, wait := leader, 3*runTime // between two runs
+	victim, wait := leader, 3*s.runTime // between two runs
 	if err == nil && s.fault == runnerKilled {
-		wait = runTime / 4
+		wait = s.runTime / 4
 		victim, err = s.await(ctx, func(e event) bool {
 			return e.kind == started && e.tick >= from && e.replica != leader
 		})

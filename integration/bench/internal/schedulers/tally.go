@@ -11,7 +11,7 @@ import (
 // An event is one line of a replica's output, or a tick in the database.
 type event struct {
 	kind    string
-	tick    int64 // the scheduled time, in Unix seconds
+	tick    int64 // the scheduled time, in Unix seconds; but see programs.go
 	value   int64
 	replica *replicaproc.Replica
 }
@@ -31,6 +31,7 @@ const (
 type Tally struct {
 	Ticks      int
 	Twice      int             // committed or, without a transaction, started more than once
+	Repeats    int             // such commits or starts after the first of a tick
 	RolledBack int             // runs that started in vain before their tick committed
 	Lost       int             // no run finished, and none will follow
 	Silent     int             // lost, and not reported
@@ -67,6 +68,7 @@ func count(events []event, from int64, ticks int) Tally {
 		}
 		counted := cmp.Or(seen[committed][tick], seen[started][tick])
 		t.Twice += oneIf(counted > 1)
+		t.Repeats += max(counted-1, 0)
 		t.RolledBack += seen[started][tick] - counted
 		t.Lost += oneIf(lost(tick))
 		t.Silent += oneIf(silent)
@@ -85,6 +87,7 @@ func oneIf(condition bool) int {
 func (t *Tally) add(other Tally) {
 	t.Ticks += other.Ticks
 	t.Twice += other.Twice
+	t.Repeats += other.Repeats
 	t.RolledBack += other.RolledBack
 	t.Lost += other.Lost
 	t.Silent += other.Silent
