@@ -155,7 +155,8 @@ func TestRunAndCancel(t *testing.T) {
 			s.call(args...).want(s.T, exitOK, "manual run: running on web-1")
 			s.wantJSON(exitOK, args, `"manual":true`)
 		}
-		s.call("cancel", "report").want(s.T, exitOK, "cancellation recorded")
+		s.call("cancel", "report").want(s.T, exitOK, "cancellation recorded",
+			"reaches only a task of Locker.NewScheduler")
 		s.advance(time.Second)
 		s.call("jobs").want(s.T, exitOK, "manual run: failed on web-1", "run canceled")
 
