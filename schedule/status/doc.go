@@ -1,5 +1,11 @@
-// Package status shows the state of a schedule.Scheduler over HTTP: [Page] for people, [Metrics]
+// Package status shows the state of scheduled jobs over HTTP: [Page] for people, [Metrics]
 // for Prometheus, and [Health] for probes. docs/monitoring.md is the guide.
+//
+// A gocron program on Locker.NewScheduler gets the three handlers from [ForLocker]:
+//
+//	mux.Handle("/jobs", status.ForLocker(locker).Page())
+//
+// With a schedule.Scheduler, call the functions:
 //
 //	mux.Handle("/jobs/", http.StripPrefix("/jobs", status.Page(s)))
 //	mux.Handle("/metrics", status.Metrics(s))
@@ -8,7 +14,7 @@
 // The handlers do no authentication. They show job and replica names, node addresses and the errors
 // of runs, so mount them behind your own login or on an internal port.
 //
-// The handlers of one Scheduler read the nodes only on request, and at most once a second; with
-// 100,000 jobs, every 20 s. There is nothing to close. Given a nil Scheduler or an invalid option,
+// The handlers of one Scheduler or Locker read the nodes only on request, and at most once a
+// second; with 100,000 jobs, every 20 s. There is nothing to close. Given nil or an invalid option,
 // a handler responds with status 500 and the reason.
 package status

@@ -101,3 +101,40 @@ func ExampleWithControls() {
 	// guest 403 Forbidden
 	// operator 303 See Other
 }
+
+// A gocron program gets the same three handlers from its Locker.
+func ExampleForLocker() {
+	nodes := redlocktest.Start(nil, 3) // in a service: redlock.New with the addresses of your nodes
+	defer nodes.Close()
+	client, err := nodes.Client(redlock.Config{NodeTimeout: 2 * time.Second})
+	if err != nil {
+		log.Fatal(err)
+	}
+	locker, err := schedule.NewLocker(client)
+	if err != nil {
+		log.Fatal(err)
+	}
+	scheduler, err := locker.NewScheduler(gocron.WithLocation(time.UTC))
+	if err != nil {
+		log.Fatal(err)
+	}
+	_, err = scheduler.NewJob(gocron.CronJob("0 3 * * *", false), gocron.NewTask(func() {}),
+		gocron.WithName("invoices"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	scheduler.Start()
+	defer scheduler.Shutdown()
+
+	handlers := status.ForLocker(locker)
+	mux := http.NewServeMux()
+	mux.Handle("/jobs", handlers.Page())
+	mux.Handle("/metrics", handlers.Metrics())
+	mux.Handle("/healthz", handlers.Health())
+
+	// A service would pass mux to its http.Server. This example prints a part of the page.
+	w := httptest.NewRecorder()
+	mux.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/jobs", nil))
+	fmt.Println(w.Code, regexp.MustCompile(`every [^<]+`).FindString(w.Body.String()))
+	// Output: 200 every day at 03:00
+}

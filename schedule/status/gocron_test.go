@@ -129,7 +129,7 @@ func TestTheHandlersOfALockerFollowItsSchedulers(t *testing.T) {
 		f.until("00:00:20")
 		get(f, p.health, "/").is(200)
 		get(f, p.page, "/?job=report").says("None here, the job is stopped")
-		get(f, p.page, "/").lacks("has ended", "on time")
+		get(f, p.page, "/").says("1 job is stopped on this replica").lacks("has ended")
 
 		must(f, p.Shutdown())
 		get(f, p.health, "/").is(503).says("shut down")
@@ -168,14 +168,42 @@ func TestThePageShowsTheOptionsOfAGocronJob(t *testing.T) {
 		p.add("plain", nightly, takes(0, nil), gocron.WithTags("billing"))
 		p.add("repeats", nightly, takes(0, nil), schedule.RepeatUnfinished(true))
 		p.add("waits", nightly, takes(0, nil), gocron.WithSingletonMode(gocron.LimitModeWait))
-		p.add("limited", nightly, takes(0, nil), gocron.WithLimitedRuns(2))
 		p.Start()
 		f.until("00:00:10")
 		get(f, p.page, "/?job=plain").says("late by30 s", "the tick is skipped", "is not retried",
 			"are not caught up", "Run now", "billing")
 		get(f, p.page, "/?job=repeats").says("up to 5 attempts", "are caught up, at most 1")
 		get(f, p.page, "/?job=waits").says("late by1 h", "the tick waits for it")
-		p.post("limited", "do=run").is(503).says("Nothing was changed", "limited runs")
-		p.post("plain", "do=skip&at=2000-01-01T00:00:00Z").says("Nothing was changed")
+	})
+}
+
+func TestThePageRefusesWhatAGocronJobCannotDo(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		p := f.program("web-1")
+		p.add("limited", minutely, takes(0, errTimeout), gocron.WithLimitedRuns(5))
+		p.add("hangs", minutely, untilCanceled)
+		for _, minute := range []int{1, 30} {
+			at := gocron.OneTimeJobStartDateTime(time.Date(2000, 1, 1, 0, minute, 0, 0, time.UTC))
+			_, err := p.NewJob(gocron.OneTimeJob(at), gocron.NewTask(time.Sleep, 20*time.Second),
+				gocron.WithName("reminder"))
+			must(f, err)
+		}
+		p.Start()
+		f.until("00:01:10")
+		for _, c := range []struct{ job, form, why string }{
+			{"limited", "do=run", "remove gocron.WithLimitedRuns"},
+			{"limited", "do=rerun&at=2000-01-01T00:01:00Z", "remove gocron.WithLimitedRuns"},
+			{"reminder", "do=run", "give each its own with gocron.WithName"},
+			{"reminder", "do=cancel", "restart the replica that runs it"},
+		} {
+			get(f, p.page, "/?job="+c.job+"&"+c.form).is(http.StatusConflict).says(c.why)
+			p.post(c.job, c.form).is(http.StatusConflict).says("Nothing was changed", c.why)
+		}
+		get(f, p.page, "/?ticks=failed&from=2000-01-01T00:01:00Z&to=2000-01-01T00:01:00Z&do=rerun").
+			says("1 tick is left out: a job with limited runs")
+		p.post("hangs", "do=skip&at=2000-01-01T00:01:00Z").is(400).says("owes no ticks")
+		p.post("hangs", "do=cancel").is(http.StatusSeeOther)
+		f.until("00:01:30")
+		get(f, p.page, "/?job=hangs").says("run canceled")
 	})
 }

@@ -219,6 +219,8 @@ func (v view) headline(problems, incidents, local, paused int) string {
 		return fmt.Sprintf("%d of %d jobs need attention", problems, jobs)
 	case v.inactive != "":
 		return capitalize(v.inactive)
+	case v.stoppedJobs() > 0:
+		return countWithVerb(v.stoppedJobs(), "job") + " stopped on this replica"
 	case v.rows.InvalidCount > 0:
 		return "The source has " + count(v.rows.InvalidCount, "invalid row")
 	case len(v.rows.FutureSince) > 0:

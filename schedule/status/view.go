@@ -268,6 +268,8 @@ func (v view) nextTick(j *job) nextTick {
 		return nextTick{None: "Not known", At: "not a job of this replica"}
 	case v.inactive != "":
 		return nextTick{None: "None here", At: v.inactive}
+	case j.obstacles.Stopped:
+		return nextTick{None: "None here", At: "the job is stopped"}
 	case j.Next.IsZero():
 		return nextTick{None: "None", At: "its schedule has ended"}
 	}
