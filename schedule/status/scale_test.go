@@ -35,9 +35,12 @@ const settleTime = 20 * time.Second
 // table, and fails if a tick does not run or a scrape lacks a job. It takes about five minutes:
 //
 //	go test ./schedule/status -run '^$' -bench ManyJobs -benchtime 1x
-func BenchmarkManyJobs(b *testing.B) {
+func BenchmarkManyJobs(b *testing.B) { compareSizes(b, measureJobs) }
+
+// compareSizes prints the figures for the number of jobs in -jobs, and for ten times as many.
+func compareSizes(b *testing.B, measure func(b *testing.B, jobs int) figures) {
 	for b.Loop() {
-		small, large := measureJobs(b, *smallSize), measureJobs(b, 10**smallSize)
+		small, large := measure(b, *smallSize), measure(b, 10**smallSize)
 		w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 		fmt.Fprintf(w, "\n\t%d jobs\t%d jobs\tratio\n", *smallSize, 10**smallSize)
 		for i, f := range small {
