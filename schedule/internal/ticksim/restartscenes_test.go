@@ -21,6 +21,8 @@ var (
 		func(h *tickLog) bool { return h.succeeded() && len(h.reports) == 0 }}
 	finishesAtOnce = tickOutcome{"finishes in its only start",
 		func(h *tickLog) bool { return finishes.holds(h) && len(h.runs) == 1 }}
+	finishesInARepeat = tickOutcome{"is canceled with its lock, and finishes in a repeat",
+		func(h *tickLog) bool { return finishes.holds(h) && !h.runs[0].complete }}
 	finishesAtAll = tickOutcome{"finishes", (*tickLog).completed}
 	startsOnce    = tickOutcome{"starts once",
 		func(h *tickLog) bool { return len(h.runs) == 1 }}
@@ -51,7 +53,7 @@ var restartScenes = []restartScene{
 		play: func(s *restartSim) { s.restartAtTick(grace - between(s.rand, 0, 2*maxSkew)) }},
 	{name: "down for over an hour", want: isOnlyReported, reportsLoss: true,
 		play: func(s *restartSim) { s.restartAtTick(repeatWithin) }},
-	{name: "restart during the run", want: finishes, reportsLoss: true,
+	{name: "restart during the run", want: finishesInARepeat, reportsLoss: true,
 		play: func(s *restartSim) { s.duringRuns(1, func(*process) { s.restartBriefly() }) }},
 	{name: "restart a minute after the run", want: finishesAtOnce, reportsLoss: true,
 		play: func(s *restartSim) {
