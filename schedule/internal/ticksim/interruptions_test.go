@@ -29,7 +29,12 @@ func (p *process) onInterrupted(tick schedule.Tick) {
 	c := p.checker
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.interruptions = append(c.interruptions, interruption{tick, p, time.Now()})
+	removedBefore := slices.ContainsFunc(c.registrations, func(t *registration) bool {
+		return t.by == p && t.job.name == tick.Job && !t.to.IsZero()
+	})
+	if !removedBefore {
+		c.interruptions = append(c.interruptions, interruption{tick, p, time.Now()})
+	}
 }
 
 // logOfRun returns the log that has the commit of a run. The caller must hold c.mu.
