@@ -48,7 +48,7 @@ func (c *Claims) claimDue(
 	ctx context.Context, j Job, tracked *trackedJob, t claim.Tick,
 ) (*claim.Grant, error) {
 	t.EndsIfForgotten = j.policy.LongGrace || j.policy.Repeats
-	if j.policy.LongGrace && j.policy.Grace == 0 { // an outage must not block gocron's queue for long
+	if j.policy.Queued && j.policy.Grace == 0 { // an outage must not block gocron's queue for long
 		t.MaxClaimTime = spec.MaxDefaultGrace
 	}
 	calledLate := t.TimeLeft(c.config.Now()) < 0

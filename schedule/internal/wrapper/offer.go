@@ -73,8 +73,8 @@ func (j *lockedJob) claimRequest(ctx context.Context) (*runs.Task, error) {
 
 // OfferLateRun implements locker.Starter.
 func (t *lockedTable) OfferLateRun(key locker.Key) {
-	if j := t.byKey(key); j != nil {
-		time.AfterFunc(clock.TimerDelay(j.task.drainDelay()), j.fireLateRun)
+	if j := t.byKey(key); j != nil && !j.task.declinesLateRuns() {
+		go j.fireLateRun()
 	}
 }
 
@@ -83,6 +83,14 @@ func (j *lockedJob) fireLateRun() {
 	if j.canRun() && !queued {
 		_ = j.request(j.bound.Handle, byScan) // after a failure, the next scan asks again
 	}
+}
+
+// claimLateRun claims the run that a scan has asked for. The call may have waited in a queue.
+func (j *lockedJob) claimLateRun(ctx context.Context) (*runs.Task, error) {
+	if j.task.declinesLateRuns() {
+		return nil, jobError(j.Name, errNoTick)
+	}
+	return j.claims.ClaimLate(ctx, j.bound)
 }
 
 // offers holds the operators' requests for one job.

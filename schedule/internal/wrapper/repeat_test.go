@@ -81,11 +81,11 @@ func TestADrainingReplicaLeavesTheRepeatToItsSuccessor(t *testing.T) {
 		ctx, cancel := context.WithCancel(f.Context())
 		a.addTask(gocron.NewTask(a.work, ctx), schedule.RepeatUnfinished(true))
 		cancel()
-		f.UntilMinute(5.5)
+		f.UntilMinute(8)
 		a.Stop()
 		b := f.program("b")
 		b.addTask(gocron.NewTask(b.work), schedule.RepeatUnfinished(true))
-		f.UntilMinute(8)
+		f.UntilMinute(10)
 		f.wantFate(schedule.FateSucceeded, "")
 	})
 }
@@ -110,5 +110,14 @@ func TestACatchUpDoesNotWaitOutALongGrace(t *testing.T) {
 		f.CutBetween(4.9, 6, p.Client)
 		f.UntilMinute(8)
 		f.wantFate(schedule.FateSucceeded, "")
+	})
+}
+
+func TestRepeatUnfinishedDoesNotShortenTheWaitOfASingleton(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		f.program("a").add(gocron.CronJob("1,2 0 * * *", false), 40*time.Minute,
+			gocron.WithSingletonMode(gocron.LimitModeWait), schedule.RepeatUnfinished(true))
+		f.UntilMinute(82)
+		f.WantRunsAfter(0, time.Minute, 41*time.Minute)
 	})
 }

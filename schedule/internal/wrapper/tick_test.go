@@ -87,10 +87,11 @@ func TestRemindersOfOneNameEachRunOrAreReported(t *testing.T) {
 		a.wantNoWarning()
 		_, err := a.NewJob(f.oneTimeAt(5*time.Minute), emptyTask(), gocron.WithName("job"))
 		f.wantRemedy(err, "WithName")
-		f.CutBetween(4.9, 6, a.Client, b.Client)
-		f.UntilMinute(68)
+		f.UntilMinute(4.9)
+		f.restartEmpty(time.Minute)
+		f.UntilMinute(8)
 		f.WantRunsAfter(0, time.Minute, 2*time.Minute)
-		f.WantReports("5 missed")
+		f.WantReports("5 lost")
 	})
 }
 
@@ -190,5 +191,16 @@ func TestQueuedTicksOfADrainingReplicaStandBackTogether(t *testing.T) {
 		cancel()
 		f.UntilMinute(1.9)
 		f.WantRunsAfter(0, 75*time.Second, 75*time.Second)
+	})
+}
+
+func TestAReminderWithALongGraceOutlastsAnOutage(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a")
+		p.Job("job", f.oneTimeAt(time.Minute), time.Minute, 0)
+		p.add(f.oneTimeAt(time.Hour), 0)
+		f.CutBetween(0.9, 2, p.Client)
+		f.UntilMinute(3)
+		f.WantRunsAfter(0, 2*time.Minute)
 	})
 }
