@@ -19,8 +19,8 @@
 // There are two locks because a claim is short and a run is long. The claim lock orders commits,
 // and the run lock keeps runs apart. The run lock comes after the commit, so that a replica that
 // dies before its commit leaves no run lock behind. The tick record outlives both locks.
-// That sequence is commitThenLock. The only other one is lockThenCommit, for requests and under
-// [Claimer.WaitForRun]: steps 3 and 4 change places, so that a run that waits has no record.
+// That sequence is commitThenLock. The only other one is lockThenCommit, for requests and for ticks
+// that may wait for a run: steps 3 and 4 change places, so that a run that waits has no record.
 //
 // A try that fails is repeated from step 1 while the tick has time left. unfinished.go explains
 // what happens if a commit gets no answer, and timing.go has all waits and their reasons.

@@ -8,8 +8,8 @@
 //  3. [Run.Store] sends the result to the nodes. The caller decides what that result is.
 //  4. [Run.Close] releases the run lock, and reports the end.
 //
-// A [Task] is a Run whose function the user's gocron calls. It outlives the loss of its lock, which
-// a [Keeper] then takes again.
+// A [Task] is a Run whose function the user's gocron calls. The loss of its lock cancels it only if
+// another attempt can follow. A [Keeper] takes that lock again.
 //
 // A [Reporter] passes the ticks that did not run, or did not finish, to the Observer or the log.
 package runs
