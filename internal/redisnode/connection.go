@@ -41,7 +41,7 @@ var errIdleClosed = errors.New("connection closed")
 // openConnection blocks until the node has answered on a new connection. The connection sets heard
 // whenever it receives data.
 func openConnection(
-	ctx context.Context, options redis.Options, heard *atomic.Bool,
+	ctx context.Context, options redis.Options, heard *lastHeard,
 ) (*connection, error) {
 	began := time.Now()
 	netConn, err := options.Dialer(ctx, options.Network, options.Addr)
@@ -74,7 +74,7 @@ func (c *connection) startClient(ctx context.Context, options redis.Options) err
 		greetedAt = time.Now()
 		return nil
 	}
-	c.client = newShortLivedClient(options)
+	c.client = redis.NewClient(&options)
 	c.pipe = c.client.Pipeline()
 	err := c.client.Ping(ctx).Err()
 	if err != nil && (greetedAt.IsZero() || !IsErrorReply(err)) {
@@ -113,7 +113,7 @@ type wire struct {
 	torn        atomic.Bool // a write has failed, so the node may have half a command
 	warm        atomic.Bool // the node has just replied, so the next use skips the liveness check
 
-	heard *atomic.Bool // shared with the pool; see dialState
+	heard *lastHeard // shared with the pool; see dialState
 }
 
 // minWriteTime is the time that a write gets even if its call has ended, because a write that fails
@@ -130,7 +130,7 @@ func (w *wire) Read(p []byte) (int, error) {
 	}
 	n, err := w.Conn.Read(p)
 	if n > 0 {
-		w.heard.Store(true)
+		w.heard.set()
 	}
 	return n, err
 }

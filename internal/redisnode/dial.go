@@ -129,12 +129,13 @@ func dialer(
 	// Keep-alives detect a half-open connection within a minute, even if it is idle.
 	plain := &net.Dialer{Timeout: options.DialTimeout, KeepAliveConfig: net.KeepAliveConfig{
 		Enable: true, Idle: 30 * time.Second, Interval: 5 * time.Second, Count: 3}}
+	connect := withTCPRetries(plain.DialContext)
 	if options.TLSConfig == nil {
-		return plain.DialContext
+		return connect
 	}
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		began := time.Now()
-		conn, err := plain.DialContext(ctx, network, addr)
+		conn, err := connect(ctx, network, addr)
 		if err != nil {
 			return nil, err
 		}

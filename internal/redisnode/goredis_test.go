@@ -3,6 +3,7 @@ package redisnode
 import (
 	"context"
 	"maps"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -76,11 +77,13 @@ func (*poolNames) Enabled() bool { return true }
 func (p *poolNames) RecordConnectionCreateTime(
 	_ context.Context, _ time.Duration, conn redis.ConnInfo,
 ) {
-	p.seen.Store(conn.PoolName(), true)
+	if strings.HasPrefix(conn.PoolName(), "127.0.0.1:1_") { // an earlier test may still be dialing
+		p.seen.Store(conn.PoolName(), true)
+	}
 }
 
 // This test is not parallel, because the recorder is global.
-func TestShortConnectionsAddNoMetricLabels(t *testing.T) {
+func TestGlobalMetricsHaveRequestsButNoChecksOfTheAddress(t *testing.T) {
 	var names poolNames
 	redis.SetOTelRecorder(&names)
 	defer redis.SetOTelRecorder(nil)
@@ -89,9 +92,8 @@ func TestShortConnectionsAddNoMetricLabels(t *testing.T) {
 		if err := s.node.Redial(s.t.Context(), probe); err != nil {
 			s.t.Fatal(err)
 		}
-		s.node.Client().Ping(s.t.Context())
 	})
-	if got := maps.Collect(names.seen.Range); len(got) != 1 {
-		t.Errorf("got the pool names %v, want only that of the permanent client", got)
+	if got := maps.Collect(names.seen.Range); len(got) != 3 {
+		t.Errorf("got the pool names %v, want only those of the three connections for requests", got)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 // newShortLivedClient returns a client that stays out of go-redis's global metrics. go-redis gives
 // the pool of each client a new name and uses it as a label, so the series would grow without end.
+// The connections for requests stay in, because applications monitor those requests.
 func newShortLivedClient(options redis.Options) *redis.Client {
 	options.OTelRecorder = noMetrics{}
 	return redis.NewClient(&options)

@@ -59,7 +59,7 @@ func (g *Guard) describeAgain(ctx context.Context) (info infoReply, refusal, err
 		g.observeSync(g.info.cached().details)
 		g.logWarnings()
 	}
-	if refusal != nil {
+	if refusal != nil && !g.info.mayBeInFailover() {
 		g.notifier.warnOfRefusal(refusal)
 	}
 	return info, refusal, err
