@@ -109,6 +109,9 @@ func TestOnlyAnInterruptedRunIsReportedOrRepeated(t *testing.T) {
 						f.wantFate(schedule.FateFailed, "canceled")
 						f.WantReports()
 					case repeats:
+						if got := a.log.Lines("left for a repeat"); len(got) != 1 {
+							f.Errorf("got %q, want one line on the interrupted run", got)
+						}
 						f.WantRunsAfter(0, 5*time.Minute, 5*time.Minute)
 						f.wantFate(schedule.FateSucceeded, "")
 						f.WantReports()
