@@ -20,7 +20,7 @@
 // replicas. The status page of each job has buttons that pause, run, rerun and cancel it.
 //
 // At the end, a table counts what the runs recorded. The exit status is 1 if a tick ran twice, if
-// it did not run for a reason that docs/guarantees.md does not list, or if billing did not commit
+// it did not run for a reason that the manual does not list, or if billing did not commit
 // each tick once. It is 3 if the run is inconclusive, because no tick ran or the machine was too
 // slow. It is 130 if the demo was interrupted before it could check the runs.
 package main

@@ -75,7 +75,7 @@ func newJobResult(records []record) jobResult {
 }
 
 // checkTicks compares the runs with the ticks that were due. A tick that did not run needs one of
-// the reasons in docs/guarantees.md, backed by the records: see explain.
+// the reasons in the manual, backed by the records: see explain.
 func checkTicks(
 	from, until time.Time, records []record, faults []fault, stalls []stall,
 ) jobResult {

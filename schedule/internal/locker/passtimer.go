@@ -10,6 +10,7 @@ const wakeDelay = 250 * time.Millisecond
 
 // A passTimer starts the passes of a tracker. It takes the place of recovery.Scanner.Run: gocron
 // does not notify a bound Locker of its shutdown, and a goroutine would outlive that.
+// NewScheduler shares the tracker, and so this timer.
 type passTimer struct {
 	mu    sync.Mutex  // guards the fields below
 	timer *time.Timer // for the next pass

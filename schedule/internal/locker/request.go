@@ -9,6 +9,9 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/runs"
 )
 
+// A Scheduler's dispatcher makes the same claims for manual runs, but not with this code. It first
+// checks the job's row and checkpoint, and then starts the run itself. Here gocron starts it.
+
 // A PauseRule says whether a pause stops a manual run.
 type PauseRule int
 

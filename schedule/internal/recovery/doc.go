@@ -6,10 +6,11 @@
 //
 // # Scanning
 //
-// Each Scheduler and each bound Locker owns a [Scanner], and has one [Job] for each of its jobs.
-// There is no leader: every replica checks every job. The Scanner makes a pass over its jobs at
-// least every ten seconds, and scans those that are due for it. A replica that is not one of a
-// job's watchers first tries a cheaper check (Scanner.skim). One scan takes these steps:
+// Each Scheduler, each scheduler of Locker.NewScheduler and each bound Locker owns a [Scanner], and
+// has one [Job] for each of its jobs. There is no leader: every replica checks every job. The
+// Scanner makes a pass over its jobs at least every ten seconds, and scans those that are due for
+// it. A replica that is not one of a job's watchers first tries a cheaper check (Scanner.skim). One
+// scan takes these steps:
 //
 //  1. Read the job's tick records from the nodes.
 //  2. List the scheduled times that no earlier scan has found closed, and that can no longer
