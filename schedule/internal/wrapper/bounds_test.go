@@ -59,3 +59,24 @@ func TestRunNowDoesNotRunAFinishedJobAfterItsStopTime(t *testing.T) {
 		f.WantRunsAfter(0, time.Minute)
 	})
 }
+
+func TestAWaitingSingletonStartsNoRunAfterItsStopTime(t *testing.T) {
+	t.Parallel()
+	stops := map[string]time.Duration{"tick": 22 * time.Minute, "RunNow": 18 * time.Minute}
+	for name, stop := range stops {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				job := f.program("a").add(gocron.CronJob("*/10 * * * *", false), 17*time.Minute,
+					gocron.WithSingletonMode(gocron.LimitModeWait),
+					gocron.WithStopAt(gocron.WithStopDateTime(f.At(stop))))
+				f.UntilMinute(15)
+				if name == "RunNow" {
+					f.Must(job.RunNow())
+				}
+				f.UntilMinute(60)
+				f.WantRunsAfter(0, 10*time.Minute)
+				f.WantReports()
+			})
+		})
+	}
+}

@@ -80,3 +80,36 @@ func TestAJobIsListedFromTheStartAndMissesNothingBeforeItsStartTime(t *testing.T
 		})
 	}
 }
+
+func TestASuccessorRerunsAJobOfEverySecondDayWeekOrMonth(t *testing.T) {
+	t.Parallel()
+	at := gocron.NewAtTimes(gocron.NewAtTime(0, 5, 0))
+	for name, when := range map[string]gocron.JobDefinition{
+		"day":   gocron.DailyJob(2, at),
+		"week":  gocron.WeeklyJob(2, gocron.NewWeekdays(time.Saturday), at),
+		"month": gocron.MonthlyJob(2, gocron.NewDaysOfTheMonth(1), at),
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				first := f.At(5*time.Minute).UTC().AddDate(0, 0, -28)
+				if name == "month" {
+					first = f.At(5*time.Minute).UTC().AddDate(0, -2, 0)
+				}
+				start := gocron.WithStartAt(gocron.WithStartDateTimePast(first))
+				a := f.program("a")
+				_, err := a.NewJob(when, gocron.NewTask(func() error { return errors.New("down") }),
+					gocron.WithName("job"), start)
+				f.Must(err)
+				f.UntilMinute(6)
+				a.Stop()
+				b := f.program("b")
+				b.add(when, 0, start)
+				f.UntilMinute(7)
+				_, err = schedule.Rerun(f.Context(), b.Client, "job", f.At(5*time.Minute))
+				f.Must(err)
+				f.UntilMinute(8)
+				f.wantFate(schedule.FateSucceeded, "")
+			})
+		})
+	}
+}

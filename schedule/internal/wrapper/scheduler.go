@@ -40,6 +40,7 @@ type lockedScheduler struct {
 	cancel     context.CancelFunc
 	wasStarted atomic.Bool
 	stopping   atomic.Int32 // calls of StopJobs and Shutdown in progress
+	decided    atomic.Int64 // claims that the nodes have decided
 
 	editing     runs.Semaphore // held while a job is added, or a finished one is removed
 	starting    runs.Semaphore // held by Start

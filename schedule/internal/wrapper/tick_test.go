@@ -204,3 +204,29 @@ func TestAReminderWithALongGraceOutlastsAnOutage(t *testing.T) {
 		f.WantRunsAfter(0, 2*time.Minute)
 	})
 }
+
+func TestTicksThatALimitKeepsDroppingAreReported(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a", gocron.WithLimitConcurrentJobs(1, gocron.LimitModeReschedule))
+		p.Job("backup", gocron.CronJob("50 * * * *", false), time.Second, 20*time.Minute)
+		p.add(lockertest.EveryHour(), 0)
+		f.UntilMinute(3*60 + 15)
+		if got := f.CountReported(); got != 3 {
+			f.Errorf("got the reports %q, want three ticks", f.Reports())
+		}
+	})
+}
+
+func TestAnOldOutageCostsNoTickInALongQueue(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a", gocron.WithLimitConcurrentJobs(1, gocron.LimitModeWait))
+		p.Job("backup", gocron.CronJob("10 * * * *", false), time.Second, 8*time.Minute)
+		p.Job("poll", lockertest.EveryMinute(), time.Second, 0)
+		p.add(gocron.CronJob("11 * * * *", false), 0)
+		f.CutBetween(9.8, 12.8, p.Client)
+		f.UntilMinute(80)
+		if got := f.Record.Runs("job"); len(got) != 1 {
+			f.Errorf("got the runs %v, want that of the second hour", got)
+		}
+	})
+}
