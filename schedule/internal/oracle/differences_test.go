@@ -83,10 +83,17 @@ func (t *trial) hasBacklog(j job, at time.Duration) bool {
 	})
 }
 
-// expectNoBacklog allows one run in place of all those that have waited for a long run.
+// expectNoBacklog allows one run in place of all those that have waited for a long run. That
+// one also survives an Update, in which gocron drops them all.
 func expectNoBacklog(t *trial, j job, e event, want span) span {
-	if e.class == ofRun && t.hasBacklog(j, e.window) {
-		want.least = min(want.least, 1)
+	if e.class != ofRun || !t.hasBacklog(j, e.window) {
+		return want
+	}
+	want.least = min(want.least, 1)
+	for _, a := range t.actionsOn(j, update) {
+		if a.At.Truncate(t.Window) == e.window {
+			want.most++
+		}
 	}
 	return want
 }
@@ -198,6 +205,9 @@ func isLostWork(t *trial, j job, n notice) bool {
 	length := t.Window
 	if j.isInterval() && !t.aligns(j) { // the report names the start of the interval
 		length = j.Every
+		if edits := t.actionsOn(j, edit); len(edits) > 0 && n.tick+j.Every > edits[0].At {
+			length = j.edited(t.Beat).Every
+		}
 	}
 	ran := slices.ContainsFunc(runs, func(r run) bool { return r.start.Truncate(t.Window) == n.tick })
 	return !ran && t.leavesOut(j, n.tick, n.tick+length)

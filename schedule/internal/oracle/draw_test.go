@@ -243,7 +243,8 @@ func (d *drawer) drawAction(at time.Duration) {
 			return // the new run would race with the end of the canceled one
 		}
 	case runNow:
-		if j.Runs > 0 && d.isCrowded(gocron.LimitModeWait) {
+		countsFromStart := j.Runs > 0 || j.Local
+		if countsFromStart && d.isCrowded(gocron.LimitModeWait) {
 			return // the run would race with a tick that counts from the start
 		}
 	case cancelContext:
@@ -251,6 +252,9 @@ func (d *drawer) drawAction(at time.Duration) {
 			return // gocron removes such a job only if a timer happens to be left
 		}
 	case stopJobs:
+		if slices.ContainsFunc(d.jobs, func(j job) bool { return j.Runs > 0 && j.Overruns > 0 }) {
+			return // gocron only sometimes counts the run that it cancels
+		}
 		a.Job = ""
 		a.For = d.beatsIn(0, 1) + 100*time.Millisecond
 	case deploy:

@@ -230,3 +230,17 @@ func TestAnOldOutageCostsNoTickInALongQueue(t *testing.T) {
 		}
 	})
 }
+
+func TestAnUpdateRunsNoTickFromWhileTheContextHadEnded(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a")
+		ctx, cancel := context.WithCancel(f.Context())
+		job := p.add(lockertest.EveryMinute(), 0, gocron.WithContext(ctx))
+		f.UntilMinute(1.5)
+		cancel()
+		f.UntilMinute(3.25)
+		p.add(lockertest.EveryMinute(), 0, gocron.WithIdentifier(job.ID()))
+		f.UntilMinute(4.5)
+		f.WantRunsAfter(0, time.Minute, 4*time.Minute)
+	})
+}
