@@ -118,7 +118,9 @@ func expectStarts(t *trial, j job, e event, want span) span {
 }
 
 func isLongWait(_ *trial, j job, n notice) bool {
-	return j.runsAtStart() && j.Overruns > 0 && strings.HasSuffix(n.warning, "is still waiting")
+	endsAtStopTime := j.StopAt != 0 && n.warning == "schedule: manual run not started"
+	waits := strings.HasSuffix(n.warning, "is still waiting") || endsAtStopTime
+	return j.runsAtStart() && j.Overruns > 0 && waits
 }
 
 func multiplyLimit(t *trial, p *program) { p.Limit *= uint(t.replicas) }

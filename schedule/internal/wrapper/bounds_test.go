@@ -80,3 +80,16 @@ func TestAWaitingSingletonStartsNoRunAfterItsStopTime(t *testing.T) {
 		})
 	}
 }
+
+func TestAnImmediateJobWaitsOnlyUntilItsStopTime(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a")
+		f.Cut(p.Client)
+		p.add(immediately(), 0, gocron.WithStopAt(gocron.WithStopDateTime(f.At(2*time.Minute))))
+		f.CutBetween(0, 3, p.Client)
+		f.UntilMinute(5)
+		f.WantRunsAfter(0)
+		p.wantWarning("stop time")
+		p.wantNothingLeft()
+	})
+}

@@ -32,6 +32,9 @@ const (
 // errStopped says that gocron has stopped before it fired a manual run.
 var errStopped = errors.New("the scheduler was stopped")
 
+// errStopTime ends the claims of a job that has reached its stop time.
+var errStopTime = errors.New("the job has reached its stop time")
+
 // errNoTicks says why gocron does not have a job that should run at the start.
 var errNoTicks = errors.New("the job was removed, or has no tick before its stop time: for" +
 	" a single run, use gocron.OneTimeJob")
@@ -119,6 +122,8 @@ func (j *lockedJob) claimManual(
 	needless := errors.Is(err, claim.ErrTickPaused) || errors.Is(err, claim.ErrTickOverlap)
 	switch {
 	case err == nil:
+	case j.isImmediate() && errors.Is(context.Cause(ctx), errStopTime):
+		j.logNotStarted(cause, errStopTime)
 	case j.isImmediate() && ctx.Err() != nil:
 		j.requests.addStart() // the next Start runs it, or removeIfFinished logs it
 	case j.hasTicks() && (ctx.Err() != nil || needless):

@@ -95,7 +95,8 @@ func TestASuccessorRerunsAJobOfEverySecondDayWeekOrMonth(t *testing.T) {
 				if name == "month" {
 					first = f.At(5*time.Minute).UTC().AddDate(0, -2, 0)
 				}
-				start := gocron.WithStartAt(gocron.WithStartDateTimePast(first))
+				// That period has no tick left, but gocron counts from it.
+				start := gocron.WithStartAt(gocron.WithStartDateTimePast(first.Add(12 * time.Hour)))
 				a := f.program("a")
 				_, err := a.NewJob(when, gocron.NewTask(func() error { return errors.New("down") }),
 					gocron.WithName("job"), start)

@@ -244,3 +244,21 @@ func TestAnUpdateRunsNoTickFromWhileTheContextHadEnded(t *testing.T) {
 		f.WantRunsAfter(0, time.Minute, 4*time.Minute)
 	})
 }
+
+func TestAnEmptyRestartReportsNoDroppedTickThatAnotherReplicaRan(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		limit := gocron.WithLimitConcurrentJobs(1, gocron.LimitModeReschedule)
+		busy, idle := f.program("busy", limit), f.program("idle", limit)
+		busy.Job("backup", f.oneTimeAt(19*time.Minute), time.Second, 2*time.Minute)
+		busy.add(gocron.DurationJob(10*time.Minute), 0)
+		idle.add(gocron.DurationJob(10*time.Minute), 0)
+		f.UntilMinute(25)
+		f.restartEmpty(time.Second)
+		f.UntilMinute(45)
+		for _, e := range f.Missed() {
+			if !e.Tick.At.After(f.At(20 * time.Minute)) {
+				f.Errorf("got the report %v", e.Err)
+			}
+		}
+	})
+}
