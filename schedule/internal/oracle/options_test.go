@@ -12,7 +12,8 @@ import (
 )
 
 func (p program) schedulerOptions(m monitor) []gocron.SchedulerOption {
-	opts := []gocron.SchedulerOption{gocron.WithLocation(p.Origin.Location())}
+	opts := []gocron.SchedulerOption{gocron.WithLocation(p.Origin.Location()),
+		gocron.WithClock(lateClock{clockwork.NewRealClock()})}
 	if p.Limit > 0 {
 		opts = append(opts, gocron.WithLimitConcurrentJobs(p.Limit, p.LimitMode))
 	}
@@ -24,10 +25,17 @@ func (p program) schedulerOptions(m monitor) []gocron.SchedulerOption {
 			gocron.WithSchedulerMonitor(m))
 	}
 	if p.Extras {
-		opts = append(opts, gocron.WithClock(clockwork.NewRealClock()),
-			gocron.WithLogger(m.logger("gocron")), gocron.WithStopTimeout(time.Minute))
+		opts = append(opts, gocron.WithLogger(m.logger("gocron")), gocron.WithStopTimeout(time.Minute))
 	}
 	return opts
+}
+
+// A lateClock fires its timers a moment late, as a real one does. While virtual time stands at a
+// singleton's tick, gocron can take that tick for the next one, and fire it again.
+type lateClock struct{ clockwork.Clock }
+
+func (c lateClock) AfterFunc(d time.Duration, f func()) clockwork.Timer {
+	return c.Clock.AfterFunc(d+time.Nanosecond, f)
 }
 
 func (p program) definition(j job) gocron.JobDefinition {

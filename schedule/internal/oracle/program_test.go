@@ -25,7 +25,7 @@ type program struct {
 	LimitMode gocron.LimitMode
 	Singleton gocron.LimitMode // a global job option
 	Monitors  bool
-	Extras    bool // a clock, a logger and a stop timeout
+	Extras    bool // a logger and a stop timeout
 
 	jobs    []job
 	actions []action
