@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/lockertest"
 )
 
 func (f *fleet) atMinutesOneAndTwo() gocron.JobDefinition {
@@ -91,5 +93,17 @@ func TestAnImmediateJobWaitsOnlyUntilItsStopTime(t *testing.T) {
 		f.WantRunsAfter(0)
 		p.wantWarning("stop time")
 		p.wantNothingLeft()
+	})
+}
+
+func TestATickJustBeforeTheStopTimeRuns(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		for _, n := range f.Nodes.Nodes() {
+			n.Delay(5 * time.Millisecond)
+		}
+		f.program("a").add(lockertest.EveryMinute(), 0,
+			gocron.WithStopAt(gocron.WithStopDateTime(f.At(2*time.Minute+time.Millisecond))))
+		f.UntilMinute(4)
+		f.WantRunsAfter(0, time.Minute, 2*time.Minute)
 	})
 }
