@@ -31,8 +31,8 @@ type scriptedCluster struct {
 
 type scriptedMember struct {
 	cluster *scriptedCluster
-	server  *server.Server
 	addr    string
+	port    int // a server that is closing no longer has an address, but may still answer
 
 	replies  map[string]string // raw replies that replace the usual ones, by command
 	received map[string]int    // by command
@@ -50,7 +50,7 @@ func startScripted(t *testing.T, members int) *scriptedCluster {
 			t.Fatal(err)
 		}
 		t.Cleanup(s.Close)
-		m := &scriptedMember{cluster: c, server: s, addr: s.Addr().String(),
+		m := &scriptedMember{cluster: c, addr: s.Addr().String(), port: s.Addr().Port,
 			replies: make(map[string]string), received: make(map[string]int)}
 		s.SetPreHook(m.serve)
 		c.members = append(c.members, m)
@@ -125,7 +125,7 @@ func (m *scriptedMember) usualReply(command string, args []string) (reply string
 
 // entry returns the member as CLUSTER SLOTS lists it.
 func (m *scriptedMember) entry() string {
-	return fmt.Sprintf("*3\r\n%s:%d\r\n%s", bulk("127.0.0.1"), m.server.Addr().Port, bulk(m.addr))
+	return fmt.Sprintf("*3\r\n%s:%d\r\n%s", bulk("127.0.0.1"), m.port, bulk(m.addr))
 }
 
 func bulk(text string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text) }

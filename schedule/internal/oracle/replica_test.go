@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -22,6 +23,7 @@ type replica struct {
 	program program
 	record  *record
 	process process
+	waiter  chan struct{} // shared by a trial's replicas; see awaitStop
 
 	scheduler gocron.Scheduler
 	exit      func()
@@ -36,6 +38,14 @@ type entry struct {
 	handle gocron.Job
 	cancel context.CancelFunc
 	lock   mutex
+}
+
+// awaitStop waits for the end of gocron's executor. Under a limit, that writes a field after
+// StopJobs has returned, which would race with the next Start. Only one goroutine may call Wait.
+func (r *replica) awaitStop() {
+	r.waiter <- struct{}{}
+	synctest.Wait()
+	<-r.waiter
 }
 
 func (r *replica) live() {
@@ -101,6 +111,7 @@ func (r *replica) act(a action) {
 		r.boot()
 	case stopJobs:
 		r.record.addEvent("", ofCall, fmt.Sprint("StopJobs returns ", r.scheduler.StopJobs()))
+		r.awaitStop()
 		time.Sleep(a.For)
 		r.start()
 	case add:

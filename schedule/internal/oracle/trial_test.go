@@ -34,9 +34,12 @@ func (t *trial) run(trace *seeded.Trace) []string {
 	t.want = newRecord("plain", t.program, trace)
 	t.got = newRecord("locked", t.program, trace)
 	var replicas sync.WaitGroup
-	replicas.Go((&replica{program: t.adapted(), record: t.want, process: plainProcess}).live)
+	waiter := make(chan struct{}, 1)
+	plain := &replica{program: t.adapted(), record: t.want, process: plainProcess, waiter: waiter}
+	replicas.Go(plain.live)
 	for i := range t.replicas {
-		r := &replica{index: i, program: t.program, record: t.got, process: t.lockedProcess(nodes, i)}
+		r := &replica{index: i, program: t.program, record: t.got, process: t.lockedProcess(nodes, i),
+			waiter: waiter}
 		replicas.Go(r.live)
 	}
 	replicas.Wait()
