@@ -127,7 +127,10 @@ func TestTicksWhileASingleRedisRestarts(t *testing.T) {
 		t.Logf("%q ran %v late", tick.Job, time.Since(tick.At))
 	}
 	e := <-skipped
-	if e.Tick.Job != "while it is down" || !errors.Is(e.Err, schedule.ErrTickUndecided) {
+	// The tick is tried until its Grace ends, so the node can get the last try too late.
+	ranOutOfTime := errors.Is(e.Err, schedule.ErrTickUndecided) ||
+		errors.Is(e.Err, schedule.ErrTickTooLate)
+	if e.Tick.Job != "while it is down" || !ranOutOfTime {
 		t.Errorf("%q was skipped: %v", e.Tick.Job, e.Err)
 	}
 	f.must(s.Shutdown(t.Context()))
