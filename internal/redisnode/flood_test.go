@@ -17,6 +17,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/testing/logtest"
 	"github.com/quorumlock/quorumlock/internal/wiring"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -63,31 +64,13 @@ func wrappedNode(t *testing.T, server *oneThread) redisnode.Node {
 	return redisnode.Wrap(client, "127.0.0.1:1", redlock.DefaultTTL/4)
 }
 
-// A sharedLog is a log that can be read while it is written.
-type sharedLog struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *sharedLog) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *sharedLog) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
 // withClient runs test in virtual time, with a client of the server.
 func withClient(
-	t *testing.T, server *oneThread, open nodeOpener, test func(*redlock.Client, *sharedLog),
+	t *testing.T, server *oneThread, open nodeOpener, test func(*redlock.Client, *logtest.Buffer),
 ) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(2 * time.Minute) }) // let the goroutines of go-redis exit
-		log := new(sharedLog)
+		log := new(logtest.Buffer)
 		cfg := redlock.Config{Logger: slog.New(slog.NewTextHandler(log, nil))}
 		c, err := redlock.New(wiring.On(cfg, []redisnode.Node{open(t, server)}, clock.System{}))
 		if err != nil {
@@ -120,7 +103,7 @@ func TestNoStateOfANodeCausesAFlood(t *testing.T) {
 			t.Run(name+"/"+kind, func(t *testing.T) {
 				t.Parallel()
 				server := &oneThread{fault: state.reply}
-				withClient(t, server, open, func(c *redlock.Client, log *sharedLog) {
+				withClient(t, server, open, func(c *redlock.Client, log *logtest.Buffer) {
 					tryLocks(c, period/2) // uses up the bursts
 					server.made.Store(0)
 					logged := len(log.String())
@@ -142,7 +125,7 @@ func TestTheLogOfAFlappingNodeEndsWithItsTrueState(t *testing.T) {
 		var state atomic.Pointer[serverState]
 		state.Store(new(badStates["closes at a script"]))
 		server := &oneThread{fault: func(words []string) string { return state.Load().reply(words) }}
-		withClient(t, server, pooledNode, func(c *redlock.Client, log *sharedLog) {
+		withClient(t, server, pooledNode, func(c *redlock.Client, log *logtest.Buffer) {
 			tryLocks(c, 3*time.Second)
 			state.Store(&last)
 			time.Sleep(21 * time.Second)
@@ -157,7 +140,7 @@ func TestTheLogOfAFlappingNodeEndsWithItsTrueState(t *testing.T) {
 func TestAnIdleClientWarnsOnceOfARedisReplica(t *testing.T) {
 	t.Parallel()
 	server := &oneThread{fault: badStates["replica"].reply}
-	withClient(t, server, pooledNode, func(_ *redlock.Client, log *sharedLog) {
+	withClient(t, server, pooledNode, func(_ *redlock.Client, log *logtest.Buffer) {
 		for _, wait := range []time.Duration{time.Second, time.Minute} {
 			time.Sleep(wait)
 			text := log.String()
@@ -206,7 +189,7 @@ func TestChecksOfTheAddressWithoutDialHooksWarnOnce(t *testing.T) {
 	open := func(t *testing.T, server *oneThread) redisnode.Node {
 		return hookless{wrappedNode(t, server).(*redisnode.RedisNode)}
 	}
-	withClient(t, server, open, func(_ *redlock.Client, log *sharedLog) {
+	withClient(t, server, open, func(_ *redlock.Client, log *logtest.Buffer) {
 		time.Sleep(time.Minute)
 		if got := strings.Count(log.String(), "without the dial hooks"); got != 1 {
 			t.Errorf("got %d warnings, want one:\n%s", got, log)

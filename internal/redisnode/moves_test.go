@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/testing/logtest"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -77,7 +78,7 @@ func TestAClientReachesItsNodeSoonAfterAShortPartition(t *testing.T) {
 	for d := 750 * time.Millisecond; d < 2*time.Second; d += 300 * time.Millisecond {
 		a := addressOf(new(oneThread))
 		open := through(redisnode.WithTCPRetries(a.dial))
-		withClient(t, nil, open, func(c *redlock.Client, _ *sharedLog) {
+		withClient(t, nil, open, func(c *redlock.Client, _ *logtest.Buffer) {
 			time.Sleep(time.Second) // no login is in progress
 			untilGranted(c)
 			a.partition(d)
@@ -92,7 +93,7 @@ func TestAHostThatNeverAnswersGetsFewAttempts(t *testing.T) {
 	t.Parallel()
 	a := addressOf(nil)
 	open := through(redisnode.WithTCPRetries(a.dial))
-	withClient(t, nil, open, func(c *redlock.Client, _ *sharedLog) {
+	withClient(t, nil, open, func(c *redlock.Client, _ *logtest.Buffer) {
 		took := untilGranted(c)
 		if rate := float64(a.dials.Load()) / took.Seconds(); rate > 10 {
 			t.Errorf("got %.1f attempts a second, want at most 10", rate)
@@ -138,7 +139,7 @@ func TestAServerThatFallsSilentDuringALoginIsLeft(t *testing.T) {
 		}
 		return ""
 	}
-	withClient(t, nil, through(a.dial), func(c *redlock.Client, _ *sharedLog) {
+	withClient(t, nil, through(a.dial), func(c *redlock.Client, _ *logtest.Buffer) {
 		time.Sleep(time.Second)
 		untilGranted(c)
 		armed.Store(true)
@@ -160,7 +161,7 @@ func TestADemotedPrimaryGetsAWarningOnlyIfItsAddressStays(t *testing.T) {
 		state.Store(new(serverState))
 		a := addressOf(&oneThread{
 			fault: func(words []string) string { return state.Load().reply(words) }})
-		withClient(t, nil, through(a.dial), func(c *redlock.Client, log *sharedLog) {
+		withClient(t, nil, through(a.dial), func(c *redlock.Client, log *logtest.Buffer) {
 			untilGranted(c)
 			time.Sleep(time.Second)
 			state.Store(new(badStates["replica"]))

@@ -75,6 +75,7 @@ var testPackages = []string{
 	"internal/testing/doctest",
 	"internal/testing/embedded",
 	"internal/testing/fakenode",
+	"internal/testing/logtest",
 	"internal/testing/long",
 	"internal/testing/loopback",
 	"internal/testing/missing",

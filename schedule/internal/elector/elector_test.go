@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/logtest"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
@@ -492,9 +493,9 @@ func TestElectorWarnsOfTicksThatMayBeLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		var all []*schedule.Elector
-		var logs []*fleettest.Log
+		var logs []*logtest.Buffer
 		for _, name := range []string{"a", "b"} {
-			log := new(fleettest.Log)
+			log := new(logtest.Buffer)
 			c, err := f.nodes.Client(redlock.Config{Identity: name,
 				Logger: slog.New(slog.NewTextHandler(log, nil))})
 			if err != nil {
@@ -542,7 +543,7 @@ func TestNewLeaderLogsTheTakeoverAndNoOldOutage(t *testing.T) {
 	t.Parallel()
 	for _, crash := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			f, log := newFleet(t, 3), new(fleettest.Log)
+			f, log := newFleet(t, 3), new(logtest.Buffer)
 			first := f.client("a", 0)
 			a, _ := schedule.NewElector(first, "cron")
 			defer a.Close()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/logtest"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
@@ -80,7 +81,7 @@ type election struct {
 	slots   gocron.LimitMode // of a limit of one job at a time, if set
 	locker  bool             // use AsLocker
 	setup   time.Duration    // between NewElector and gocron's start
-	log     fleettest.Log
+	log     logtest.Buffer
 	runs    atomic.Int32
 }
 

@@ -4,11 +4,8 @@
 package fleettest
 
 import (
-	"bytes"
 	"errors"
 	"log/slog"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -63,36 +60,6 @@ func WantIs(t *testing.T, err error, matches []error, not ...error) {
 			t.Errorf("got %v, want a RoundError inside", err)
 		}
 	}
-}
-
-// A Log collects log output. It is safe for concurrent use.
-type Log struct {
-	mu   sync.Mutex // guards text
-	text bytes.Buffer
-}
-
-func (l *Log) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *Log) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
-// Lines returns the lines that contain the given text, oldest first.
-func (l *Log) Lines(with string) (found []string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for line := range strings.Lines(l.text.String()) {
-		if strings.Contains(line, with) {
-			found = append(found, strings.TrimSpace(line))
-		}
-	}
-	return found
 }
 
 // ClientOn returns a client with its own connections to the given fake nodes.

@@ -10,10 +10,10 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/logtest"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
-	"github.com/quorumlock/quorumlock/schedule/internal/fleettest"
 	"github.com/quorumlock/quorumlock/schedule/internal/lockertest"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
@@ -24,7 +24,7 @@ func TestBindWarnsAboutIntervalJobs(t *testing.T) {
 	long.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1)
-		log := new(fleettest.Log)
+		log := new(logtest.Buffer)
 		c, err := f.Nodes.Client(redlock.Config{Logger: slog.New(slog.NewTextHandler(log, nil))})
 		if err != nil {
 			t.Fatal(err)
@@ -133,7 +133,7 @@ func TestLockerExplainsRunsThatGocronQueued(t *testing.T) {
 	t.Parallel()
 	for _, longGrace := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			f, log := newFleet(t, 1), new(fleettest.Log)
+			f, log := newFleet(t, 1), new(logtest.Buffer)
 			c, err := f.Nodes.Client(redlock.Config{Logger: slog.New(slog.NewTextHandler(log, nil))})
 			mustSucceed(t, err)
 			var opts []schedule.LockerOption

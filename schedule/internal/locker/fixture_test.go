@@ -5,9 +5,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/quorumlock/quorumlock/internal/testing/logtest"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
-	"github.com/quorumlock/quorumlock/schedule/internal/fleettest"
 	"github.com/quorumlock/quorumlock/schedule/internal/lockertest"
 )
 
@@ -25,7 +25,7 @@ func withFleet(t *testing.T, test func(*fleet)) {
 var takenErrors = []error{schedule.ErrTickTaken, redlock.ErrHeld}
 
 // clientWithWarnings returns a client that writes its warnings to log.
-func (f *fleet) clientWithWarnings(name string, log *fleettest.Log) *redlock.Client {
+func (f *fleet) clientWithWarnings(name string, log *logtest.Buffer) *redlock.Client {
 	f.Helper()
 	handler := slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})
 	c, err := f.Nodes.Client(redlock.Config{Identity: name, Logger: slog.New(handler)})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/logtest"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -275,7 +276,7 @@ func TestLockerWarnsOfJobsThatCannotRun(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
-		var text fleettest.Log
+		var text logtest.Buffer
 		p, other := f.ReplicaOn(f.clientWithWarnings("a", &text), "a"), f.Replica("b")
 		for _, p := range []*lockertest.Replica{p, other} {
 			p.Bind()
@@ -397,7 +398,7 @@ func TestLockerWarnsOfAClockThatIsAhead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
-		log := new(fleettest.Log)
+		log := new(logtest.Buffer)
 		p := f.ReplicaOn(f.clientWithWarnings("a", log), "a")
 		f.Nodes.StepClock(p.Client, 3*time.Second)
 		p.Job("job", lockertest.EverySecond(), time.Second, 0)
@@ -419,7 +420,7 @@ func TestStoppingLockerRunsTheTickThatItIsCommitting(t *testing.T) {
 		for _, n := range f.Nodes.Nodes() {
 			n.Delay(trip)
 		}
-		log := new(fleettest.Log)
+		log := new(logtest.Buffer)
 		p := f.ReplicaOn(f.clientWithWarnings("a", log), "a")
 		p.Job("job", lockertest.EveryMinute(), time.Minute, 0)
 		p.Bind()
@@ -436,7 +437,7 @@ func TestStoppingLockerRunsTheTickThatItIsCommitting(t *testing.T) {
 
 func TestABoundLockerLogsAnUnconfirmedResult(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		log := new(fleettest.Log)
+		log := new(logtest.Buffer)
 		p := f.Bound(f.clientWithWarnings("a", log), lockertest.EveryMinute())
 		f.CutBetween(1.15, 1.5, p.Client)
 		p.Stop()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/logtest"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/fleettest"
 	"github.com/quorumlock/quorumlock/schedule/internal/lockertest"
@@ -56,7 +57,7 @@ func TestBoundLockersReportOutageOnce(t *testing.T) {
 func TestBoundLockerLogsTicksMissedDuringDowntime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f, log := newFleet(t, 3), new(fleettest.Log)
+		f, log := newFleet(t, 3), new(logtest.Buffer)
 		before := f.Bound(f.Client("before", 0), gocron.CronJob("2 * * * *", false))
 		f.UntilMinute(3)
 		before.Stop()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/logtest"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/internal/fleettest"
@@ -18,10 +19,10 @@ import (
 // unbound runs a job on replicas with unbound Lockers, and returns the replicas and their logs.
 func (f *fleet) unbound(
 	replicas int, every, takes, duration time.Duration,
-) (all []*lockertest.Replica, logs []*fleettest.Log) {
+) (all []*lockertest.Replica, logs []*logtest.Buffer) {
 	f.Helper()
 	for _, name := range lockertest.Names(replicas) {
-		log := new(fleettest.Log)
+		log := new(logtest.Buffer)
 		c, err := f.Nodes.Client(redlock.Config{Identity: "service", // shared by all replicas
 			Logger: slog.New(slog.NewTextHandler(log, nil))})
 		if err != nil {
@@ -127,7 +128,7 @@ func TestUnboundLockerWarnsOfReplicasThatFireApart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withFleet(t, func(f *fleet) {
-				var logs [2]fleettest.Log
+				var logs [2]logtest.Buffer
 				var job gocron.Job
 				for i := range logs {
 					logger := slog.New(slog.NewTextHandler(&logs[i], nil))

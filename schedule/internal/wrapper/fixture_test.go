@@ -12,9 +12,9 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/logtest"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
-	"github.com/quorumlock/quorumlock/schedule/internal/fleettest"
 	"github.com/quorumlock/quorumlock/schedule/internal/lockertest"
 	"github.com/quorumlock/quorumlock/schedule/internal/wrapper"
 )
@@ -32,13 +32,13 @@ func withFleet(t *testing.T, test func(*fleet)) {
 // A program is a replica whose scheduler comes from Locker.NewScheduler.
 type program struct {
 	*lockertest.Replica
-	log *fleettest.Log
+	log *logtest.Buffer
 }
 
 // program returns a started program without jobs.
 func (f *fleet) program(name string, opts ...gocron.SchedulerOption) *program {
 	f.Helper()
-	log := new(fleettest.Log)
+	log := new(logtest.Buffer)
 	client, err := f.Nodes.Client(
 		redlock.Config{Identity: name, Logger: slog.New(slog.NewTextHandler(log, nil))})
 	f.Must(err)
