@@ -39,7 +39,7 @@ func main() {
 // A store has the addresses of the servers that a library needs.
 type store struct{ redis, postgres string }
 
-// A startFunc starts a library's scheduler. stop waits for the run in progress.
+// A startFunc starts a library's scheduler. stop is that library's graceful shutdown.
 type startFunc func(ctx context.Context, s store, j job) (stop func() error, err error)
 
 func run(ctx context.Context, args []string) error {

@@ -20,8 +20,8 @@ import (
 
 const (
 	programPeriod  = 30 * time.Second // the same as in benchreplica
-	programRunTime = 3 * time.Second
-	startSpacing   = 5 * time.Second // between the first replicas
+	programRunTime = 4 * time.Second  // a renewal of our lock falls into the run, and notices a wipe
+	startSpacing   = 5 * time.Second  // between the first replicas
 
 	quietPeriods = 2
 	faultRounds  = 3 // each has a period with the fault, and one without
@@ -41,16 +41,16 @@ const (
 const (
 	deployInRun    fault = "deploy during a run"
 	restartWhenDue fault = "Redis restarts when due"
+	allFaults      fault = "all" // the rows with the sums
 )
 
 // programs returns the program with each schedule on each library.
-func programs() (all []scheduler) {
-	for _, variant := range []string{crontab, interval} {
-		all = append(all, scheduler{"gocron-redis-lock", redisLock, 1, variant},
-			scheduler{"NewScheduler", newScheduler, 1, variant},
-			scheduler{"NewScheduler, RepeatUnfinished", repeating, 1, variant})
-	}
-	return all
+func programs() []scheduler { return slices.Concat(programsWith(crontab), programsWith(interval)) }
+
+func programsWith(variant string) []scheduler {
+	return []scheduler{{"gocron-redis-lock", redisLock, 1, variant},
+		{"NewScheduler", newScheduler, 1, variant},
+		{"NewScheduler, RepeatUnfinished", repeating, 1, variant}}
 }
 
 func newProgramServices(program string) (all []*service) {
@@ -65,7 +65,8 @@ func newProgramServices(program string) (all []*service) {
 
 func periodStart(period int64) time.Time { return time.Unix(0, period*int64(programPeriod)) }
 
-// MeasurePrograms is like Measure for the gocron program. It takes about 6 min.
+// MeasurePrograms is like Measure for the gocron program. It takes about 6 min. It returns an error
+// if a service has failed, because the sums then lack its periods.
 func MeasurePrograms(ctx context.Context, progress func(string, ...any)) (t report.Table, err error) {
 	dir, err := os.MkdirTemp("", "benchreplica-")
 	if err != nil {
@@ -91,7 +92,8 @@ func MeasurePrograms(ctx context.Context, progress func(string, ...any)) (t repo
 	each(services, func(s *service) error { return s.group.Err() })
 	for _, s := range services {
 		if s.err != nil {
-			progress("%s, %s, %s: %v", s.scheduler.name, s.scheduler.variant, s.fault, s.err)
+			err = errors.Join(err,
+				fmt.Errorf("%s, %s, %s: %w", s.scheduler.name, s.scheduler.variant, s.fault, s.err))
 		}
 		err = errors.Join(err, s.close())
 	}
@@ -135,11 +137,15 @@ func (s *service) deployDuringRun(ctx context.Context, from int64) error {
 	return nil
 }
 
-// addProgramRows adds a row for the quiet periods of each program, and then one for each service.
+// addProgramRows adds a row for the quiet periods of each program, one for each service, and the
+// sum of each library.
 func addProgramRows(t *report.Table, services []*service, quietFrom, faultFrom int64) {
+	sums := map[string]Tally{} // by library
 	add := func(f fault, s scheduler, n Tally) {
-		t.Add(string(f), s.variant, s.name, fmt.Sprint(n.Ticks), fmt.Sprint(n.Repeats),
-			fmt.Sprint(n.Lost), fmt.Sprint(n.Silent))
+		addProgramRow(t, f, s, n)
+		sum := sums[s.library]
+		sum.add(n)
+		sums[s.library] = sum
 	}
 	for _, p := range programs() {
 		var quiet Tally
@@ -157,6 +163,18 @@ func addProgramRows(t *report.Table, services []*service, quietFrom, faultFrom i
 			add(s.fault, s.scheduler, count(s.recorded(), faultFrom, faultPeriods))
 		}
 	}
+	for _, p := range programsWith("both") {
+		addProgramRow(t, allFaults, p, sums[p.library])
+	}
+}
+
+func addProgramRow(t *report.Table, f fault, s scheduler, n Tally) {
+	silent := fmt.Sprint(n.Silent)
+	if s.library == redisLock {
+		silent = "not measured"
+	}
+	t.Add(string(f), s.variant, s.name, fmt.Sprint(n.Ticks), fmt.Sprint(n.Repeats),
+		fmt.Sprint(n.Lost), silent)
 }
 
 func programTable(redisLockVersion string) report.Table {
@@ -179,7 +197,7 @@ func programTable(redisLockVersion string) report.Table {
 			{Name: "repeated", Help: "starts after the first of a period, even if that did not finish."},
 			{Name: "unfinished", Help: "periods without a finished run."},
 			{Name: "in silence", Help: "unfinished periods that did not reach `WithMissed`." +
-				" gocron-redis-lock has no such report."},
+				" gocron-redis-lock has no such hook, but gocron's listeners see a task's error."},
 		},
 	}
 }

@@ -77,6 +77,26 @@ func TestNoServiceIsDueWhileAnotherStartsOrEndsARun(t *testing.T) {
 	}
 }
 
+func TestTheLastRowsOfTheProgramAddUpEachLibrary(t *testing.T) {
+	t.Parallel()
+	services := newProgramServices("")
+	for _, s := range services { // the first quiet period starts twice, and the next is reported
+		s.stored = []event{{kind: started, tick: 10}, {kind: started, tick: 10},
+			{kind: ended, tick: 10}, {kind: reported, tick: 11}}
+	}
+	table := programTable("")
+	addProgramRows(&table, services, 10, 10+quietPeriods)
+	var got []string
+	for _, row := range table.Rows[len(table.Rows)-3:] {
+		got = append(got, strings.Join(row, "|"))
+	}
+	want := []string{"all|both|gocron-redis-lock|64|8|56|not measured",
+		"all|both|NewScheduler|64|8|56|48", "all|both|NewScheduler, RepeatUnfinished|64|8|56|48"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestRowsThatWereNotMeasuredSaySo(t *testing.T) {
 	t.Parallel()
 	services := newServices("", time.Unix(1000, 0))
