@@ -68,6 +68,8 @@ func (c *candidate) start(record *ticktest.Record, ticks []time.Time) {
 func TestAnElectorRepeatsNoTickOfAFastClock(t *testing.T) {
 	t.Parallel()
 	const ahead, guard = 15 * time.Second, 3 * time.Second // timers are late on a busy machine
+	// This time is for adding the jobs, because gocron refuses a start in the past.
+	const lead = 10 * time.Second
 	for name, opts := range map[string][]schedule.ElectorOption{
 		"plain":    {schedule.WithGuard(guard)},
 		"takeover": {schedule.WithGuard(guard), schedule.WithTakeover(30 * time.Second)},
@@ -81,11 +83,12 @@ func TestAnElectorRepeatsNoTickOfAFastClock(t *testing.T) {
 			right := f.newCandidate(0, opts...)
 
 			var record ticktest.Record
-			first := time.Now().Add(ahead + guard).Truncate(time.Second)
+			first := time.Now().Add(ahead + lead).Truncate(time.Second)
 			ticks := []time.Time{first, first.Add(2 * guard)}
 			fast.start(&record, ticks[:1])
 			right.start(&record, ticks)
-			f.waitFor(ahead, "the first tick runs", func() bool { return len(record.Runs("mail")) > 0 })
+			f.waitFor(lead+ahead, "the first tick runs",
+				func() bool { return len(record.Runs("mail")) > 0 })
 			f.must(fast.elector.Close())
 			f.waitFor(time.Until(first), "the other replica leads before the tick", right.leads)
 			f.waitFor(time.Minute, "the second tick runs",

@@ -17,8 +17,8 @@ import (
 func ExampleLocker_NewScheduler() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()
-	once := gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(time.Now().Add(2 * time.Second)))
-	ran, done := context.WithCancel(context.Background())
+	once := gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(time.Now().Add(5 * time.Second)))
+	ran, done := context.WithTimeout(context.Background(), time.Minute)
 	defer done()
 
 	for _, name := range []string{"web-1", "web-2"} {

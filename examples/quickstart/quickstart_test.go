@@ -124,9 +124,10 @@ func runLocker(t *testing.T, folder string, env []string) {
 	p := start(t, folder, env, withNode(t, read(t, "../guides/locker/main.go"), node))
 	p.waitForLine(t, firstRunTimeout, "importing the orders")
 	site := regexp.MustCompile(`http://127\.0\.0\.1:\d+`).FindString(p.output.String())
+	browser := http.Client{Timeout: time.Minute}
 	for path, want := range map[string]string{"/jobs": "every day at 03:00", "/healthz": "of 1 node",
 		"/metrics": `quorumlock_job_next_time_seconds{quorumlock_job_name="report"}`} {
-		response, err := http.Get(site + path)
+		response, err := browser.Get(site + path)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -103,7 +103,7 @@ func (p *program) suffer(b programBuild) (faulty, all []time.Time) {
 	p.replace(p.awaitRunner(killAt), (*replica).Kill, b)
 
 	restartAt := p.nextPeriod()
-	time.Sleep(time.Until(restartAt.Add(-2 * time.Second)))
+	time.Sleep(time.Until(restartAt.Add(-6 * time.Second))) // timers are late on a busy machine
 	p.check(p.nodes[0].Kill())
 	time.Sleep(time.Until(restartAt.Add(time.Second)))
 	p.check(p.nodes[0].Restart(true))
@@ -151,7 +151,7 @@ func (p *program) wantTrueReports(due []time.Time) {
 func TestNewSchedulerReportsEachLossOfADeployAKillAndAnEmptyRestart(t *testing.T) {
 	t.Parallel()
 	b := buildProgram(t)
-	p := startProgram(t, b, time.Minute, "-takes=5s")
+	p := startProgram(t, b, time.Minute, "-takes=10s")
 	faulty, all := p.suffer(b)
 	for _, at := range faulty {
 		p.await(fmt.Sprint("the report of ", at),
@@ -164,7 +164,7 @@ func TestNewSchedulerReportsEachLossOfADeployAKillAndAnEmptyRestart(t *testing.T
 func TestRepeatUnfinishedFinishesEachPeriodOfADeployAKillAndAnEmptyRestart(t *testing.T) {
 	t.Parallel()
 	b := buildProgram(t)
-	p := startProgram(t, b, time.Minute, "-takes=5s", "-repeat")
+	p := startProgram(t, b, time.Minute, "-takes=10s", "-repeat")
 	p.hasAttempts = func(event) bool { return true }
 	faulty, all := p.suffer(b)
 	for _, at := range all {
