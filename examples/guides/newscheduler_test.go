@@ -44,6 +44,7 @@ func startGocron(
 }
 
 func TestAProgramRunsWithoutRedis(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ran := make(chan struct{})
 		scheduler := startGocron(t, nil, gocron.NewTask(func() { close(ran) }))
@@ -53,6 +54,7 @@ func TestAProgramRunsWithoutRedis(t *testing.T) {
 }
 
 func TestLocalJobsFollowAFakeClock(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var runs atomic.Int32
 		clock := clockwork.NewFakeClock()
@@ -70,6 +72,7 @@ func TestLocalJobsFollowAFakeClock(t *testing.T) {
 }
 
 func TestAListenerTellsAFaultFromAnotherReplicasRun(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var faults atomic.Int32
 		listener := gocron.AfterLockError(func(_ uuid.UUID, job string, err error) {
@@ -96,6 +99,7 @@ func TestAListenerTellsAFaultFromAnotherReplicasRun(t *testing.T) {
 }
 
 func TestATaskCanFinishDuringShutdown(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		started := make(chan time.Time)
 		buildReport := func(ctx context.Context) error {

@@ -168,7 +168,9 @@ func TestADemotedPrimaryGetsAWarningOnlyIfItsAddressStays(t *testing.T) {
 			tryLocks(c, time.Second)
 			time.Sleep(movesAfter)
 			a.server.Store(new(oneThread))
-			untilGranted(c)
+			if took := untilGranted(c); took > 10*time.Second {
+				t.Errorf("got no lock for %v after the address moved", took)
+			}
 			if got := strings.Count(log.String(), "List only the primary"); got != want {
 				t.Errorf("got %d warnings in %v, want %d:\n%s", got, movesAfter, want, log)
 			}

@@ -153,15 +153,7 @@ func (e *election) cut(c contender) {
 	}
 }
 
-func (e *election) wipe(down time.Duration) {
-	for _, n := range e.nodes.Nodes() {
-		n.Stop()
-	}
-	time.Sleep(down)
-	for _, n := range e.nodes.Nodes() {
-		n.StartEmpty()
-	}
-}
+func (e *election) wipe(down time.Duration) { fleettest.RestartEmpty(e.nodes, down) }
 
 // want checks the number of runs, and that the log has the text. An empty text means no warning.
 func (e *election) want(runs int32, text string) {

@@ -27,6 +27,17 @@ func Nodes(t *testing.T, count int) *redlocktest.Quorum {
 	return nodes
 }
 
+// RestartEmpty stops all nodes for the given time, and then starts them without their data.
+func RestartEmpty(nodes *redlocktest.Quorum, down time.Duration) {
+	for _, n := range nodes.Nodes() {
+		n.Stop()
+	}
+	time.Sleep(down)
+	for _, n := range nodes.Nodes() {
+		n.StartEmpty()
+	}
+}
+
 // Client returns a client whose wall clock is ahead by the given duration.
 func Client(
 	t *testing.T, nodes *redlocktest.Quorum, name string, ahead time.Duration,

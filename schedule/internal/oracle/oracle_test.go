@@ -36,16 +36,25 @@ func TestEachDifferenceIsNeeded(t *testing.T) {
 	for i, d := range differences {
 		others, needed := slices.Delete(slices.Clone(differences), i, i+1), false
 		for seed := uint64(1); seed <= seeds && !needed; seed++ {
-			seeded.Simulate(t, seed, func(trace *seeded.Trace) []string {
-				trial := &trial{program: draw(seed), replicas: 3, allowed: others}
-				needed = len(trial.run(trace)) > 0
-				return nil
-			})
+			needed = !passes(t, seed, others) && passes(t, seed, differences)
 		}
 		if !needed {
 			t.Errorf("%d programs pass without the difference %q: delete it", seeds, d.title)
 		}
 	}
+}
+
+// passes reports whether a program shows only the allowed differences. A panic fails the test.
+func passes(t *testing.T, seed uint64, allowed []difference) (ok bool) {
+	failures := seeded.Simulate(t, seed, func(trace *seeded.Trace) []string {
+		trial := &trial{program: draw(seed), replicas: 3, allowed: allowed}
+		ok = len(trial.run(trace)) == 0
+		return nil
+	})
+	if len(failures) > 0 {
+		t.Errorf("seed %d: %s", seed, strings.Join(failures, "\n"))
+	}
+	return ok
 }
 
 func TestTheGuideListsTheSameDifferences(t *testing.T) {

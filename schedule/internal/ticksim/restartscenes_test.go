@@ -7,7 +7,7 @@ type restartScene struct {
 	name        string
 	play        func(*restartSim) // begins just before the tick
 	want        tickOutcome       // with RepeatUnfinished
-	reportsLoss bool              // without it, the tick must finish or be reported
+	reportsLoss bool              // the tick of the job without that option finishes or is reported
 }
 
 // A tickOutcome is what must have happened to a tick by the end of a scene.
@@ -23,6 +23,8 @@ var (
 		func(h *tickLog) bool { return finishes.holds(h) && len(h.runs) == 1 }}
 	finishesInARepeat = tickOutcome{"is canceled with its lock, and finishes in a repeat",
 		func(h *tickLog) bool { return finishes.holds(h) && !h.runs[0].complete }}
+	finishesAfterRepeats = tickOutcome{"starts again, and finishes without a report",
+		func(h *tickLog) bool { return finishes.holds(h) && len(h.runs) > 1 }}
 	finishesAtAll = tickOutcome{"finishes", (*tickLog).completed}
 	startsOnce    = tickOutcome{"starts once",
 		func(h *tickLog) bool { return len(h.runs) == 1 }}
@@ -82,12 +84,13 @@ var restartScenes = []restartScene{
 			s.restartAtTick(0)
 			s.duringRuns(everyRun, s.replace)
 		}},
-	{name: "restart during the run, and the next runner is replaced", want: finishes,
+	{name: "restart during the run, and the next runner is replaced", want: finishesAfterRepeats,
 		play: func(s *restartSim) {
 			s.duringRuns(1, func(*process) { s.restartBriefly() })
 			s.duringRuns(1, s.replace)
 		}},
-	{name: "all replicas are replaced, and a restart during the next run", want: finishes,
+	{name: "all replicas are replaced, and a restart during the next run",
+		want: finishesAfterRepeats,
 		play: func(s *restartSim) {
 			s.duringRuns(1, func(*process) {
 				for _, r := range s.members {

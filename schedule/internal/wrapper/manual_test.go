@@ -126,7 +126,7 @@ func TestImmediateJobsTakeTurnsAndLeaveNothing(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		all := []*program{f.program("a"), f.program("b")}
 		for i := range 10 {
-			all[i%2].add(immediately(), 5*time.Second)
+			all[i%2].add(immediately(), 10*time.Second) // the last waits for longer than longWait
 		}
 		f.UntilMinute(3)
 		runs := f.Record.Runs("job")
@@ -134,8 +134,8 @@ func TestImmediateJobsTakeTurnsAndLeaveNothing(t *testing.T) {
 			f.Errorf("got %d runs, want 10", len(runs))
 		}
 		for i := 1; i < len(runs); i++ {
-			if gap := runs[i].Began.Sub(runs[i-1].Began); gap < 5*time.Second {
-				f.Errorf("run %d began %v after the one before, want at least 5s", i, gap)
+			if gap := runs[i].Began.Sub(runs[i-1].Began); gap < 10*time.Second {
+				f.Errorf("run %d began %v after the one before, want at least 10s", i, gap)
 			}
 		}
 		for _, p := range all {

@@ -9,18 +9,9 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/internal/fleettest"
 	"github.com/quorumlock/quorumlock/schedule/internal/lockertest"
 )
-
-func (f *fleet) restartEmpty(down time.Duration) {
-	for _, n := range f.Nodes.Nodes() {
-		n.Stop()
-	}
-	time.Sleep(down)
-	for _, n := range f.Nodes.Nodes() {
-		n.StartEmpty()
-	}
-}
 
 func TestATickThatIsDueInAnEmptyRestartIsCaughtUp(t *testing.T) {
 	withFleet(t, func(f *fleet) {
@@ -29,7 +20,7 @@ func TestATickThatIsDueInAnEmptyRestartIsCaughtUp(t *testing.T) {
 			p.addTask(gocron.NewTask(p.work))
 		}
 		f.SleepUntil(5*time.Minute - time.Second)
-		f.restartEmpty(3 * time.Second)
+		fleettest.RestartEmpty(f.Nodes, 3*time.Second)
 		f.UntilMinute(9)
 		f.WantRunsAfter(0, 5*time.Minute)
 		f.wantFate(schedule.FateSucceeded, "")
@@ -45,7 +36,7 @@ func TestEmptyRestartsDoNotResetTheNumberOfStarts(t *testing.T) {
 		f.UntilMinute(5)
 		for range 12 {
 			time.Sleep(50 * time.Second)
-			f.restartEmpty(time.Second)
+			fleettest.RestartEmpty(f.Nodes, time.Second)
 		}
 		f.UntilMinute(20)
 		f.WantRunsAfter(0, slices.Repeat([]time.Duration{5 * time.Minute}, 5)...)
@@ -97,7 +88,7 @@ func TestTicksThatALimitDropsInAnEmptyRestartAreCaughtUp(t *testing.T) {
 			p.Job(name, lockertest.EveryHour(), time.Hour, 0, schedule.RepeatUnfinished(true))
 		}
 		f.SleepUntil(time.Hour - time.Second)
-		f.restartEmpty(3 * time.Second)
+		fleettest.RestartEmpty(f.Nodes, 3*time.Second)
 		f.UntilMinute(65)
 		f.WantRunsAfter(0, time.Hour, time.Hour, time.Hour)
 	})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/schedule/internal/fleettest"
 	"github.com/quorumlock/quorumlock/schedule/internal/lockertest"
 )
 
@@ -58,6 +59,7 @@ func TestGocronsQueueStaysBoundedInAnOutage(t *testing.T) {
 		if got := f.Record.Runs("job"); len(got) != 1 {
 			f.Errorf("the immediate job has the runs %v, want one", got)
 		}
+		p.wantWarning("a manual run is still waiting")
 	})
 }
 
@@ -88,7 +90,7 @@ func TestRemindersOfOneNameEachRunOrAreReported(t *testing.T) {
 		_, err := a.NewJob(f.oneTimeAt(5*time.Minute), emptyTask(), gocron.WithName("job"))
 		f.wantRemedy(err, "WithName")
 		f.UntilMinute(4.9)
-		f.restartEmpty(time.Minute)
+		fleettest.RestartEmpty(f.Nodes, time.Minute)
 		f.UntilMinute(8)
 		f.WantRunsAfter(0, time.Minute, 2*time.Minute)
 		f.WantReports("5 lost")
@@ -109,7 +111,7 @@ func TestAOneTimeJobThatStopJobsLeavesOutIsReported(t *testing.T) {
 
 func TestAFirstIntervalThatIsOlderThanTheNodesIsReported(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.restartEmpty(12 * time.Minute)
+		fleettest.RestartEmpty(f.Nodes, 12*time.Minute)
 		f.program("a").add(gocron.DurationJob(10*time.Minute), 0,
 			gocron.WithStartAt(gocron.WithStartDateTime(f.At(18*time.Minute))))
 		f.UntilMinute(25)
@@ -253,7 +255,11 @@ func TestAnEmptyRestartReportsNoDroppedTickThatAnotherReplicaRan(t *testing.T) {
 		busy.add(gocron.DurationJob(10*time.Minute), 0)
 		idle.add(gocron.DurationJob(10*time.Minute), 0)
 		f.UntilMinute(25)
-		f.restartEmpty(time.Second)
+		runs := f.Record.Runs("job")
+		if last := runs[len(runs)-1]; last.Replica != "idle" || !last.At.Equal(f.At(20*time.Minute)) {
+			f.Fatalf("the last run is %v, want that of minute 20 on the idle replica", last)
+		}
+		fleettest.RestartEmpty(f.Nodes, time.Second)
 		f.UntilMinute(45)
 		for _, e := range f.Missed() {
 			if !e.Tick.At.After(f.At(20 * time.Minute)) {
