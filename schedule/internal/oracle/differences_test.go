@@ -118,7 +118,7 @@ func expectStarts(t *trial, j job, e event, want span) span {
 }
 
 func isLongWait(_ *trial, j job, n notice) bool {
-	endsAtStopTime := j.StopAt != 0 && n.warning == "schedule: manual run not started"
+	endsAtStopTime := j.StopAt != 0 && n.isOfUnstartedRuns()
 	waits := strings.HasSuffix(n.warning, "is still waiting") || endsAtStopTime
 	return j.runsAtStart() && j.Overruns > 0 && waits
 }
@@ -183,7 +183,7 @@ func (t *trial) runsNowInVain(j job) bool {
 func isSpent(t *trial, j job, n notice) bool {
 	_, spent := t.want.spent[j.Name]
 	isOver := spent || t.runsNowInVain(j)
-	return isOver && n.warning == "schedule: manual run not started"
+	return isOver && n.isOfUnstartedRuns()
 }
 
 func expectSkips(t *trial, j job, e event, want span) span {

@@ -103,6 +103,13 @@ func (r *record) addReport(e schedule.TickEvent) {
 	r.addNotice(notice{job: e.Tick.Job, tick: e.Tick.At.Sub(r.program.Origin), err: e.Err})
 }
 
+// isOfUnstartedRuns accepts both forms of the warning. The log sums up those that follow the first
+// within a minute.
+func (n notice) isOfUnstartedRuns() bool {
+	return n.warning == "schedule: manual run not started" ||
+		n.warning == "schedule: manual runs not started"
+}
+
 func (n notice) String() string {
 	if n.warning != "" {
 		return fmt.Sprintf("%s gets the warning %q", n.job, n.warning)
