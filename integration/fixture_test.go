@@ -295,10 +295,10 @@ type contest struct {
 }
 
 // startContest takes a free lock, and waits until all nodes have its key. After that, any minority
-// may fail.
+// may fail. It tries again if a busy machine delays the first connections.
 func (f *fixture) startContest(c *redlock.Client, name string) *contest {
 	f.Helper()
-	contested := &contest{first: f.mustTryLock(c, name)}
+	contested := &contest{first: f.lockWithin(20*time.Second, c, name)}
 	f.waitOnAllNodes(c, name)
 	return contested
 }

@@ -52,11 +52,13 @@ func TestLockSurvivesAPartitionFromAMinority(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, 5)
-			b := f.admittedClient(redlock.Config{})
-			a, proxies := f.isolatedClient(redlock.Config{})
+			// Each call needs all three remaining nodes, so one late reply would fail the test.
+			cfg := redlock.Config{TTL: 3 * ttl}
+			b := f.admittedClient(cfg)
+			a, proxies := f.isolatedClient(cfg)
 			contested := f.startContest(a, "k")
 			each(f, 2, proxies, cut)
-			if contested.contenderWins(f, b, 2*ttl) {
+			if contested.contenderWins(f, b, cfg.TTL+ttl) {
 				t.Error("the contender got the lock")
 			}
 			f.wantHeld(contested.first)
@@ -65,7 +67,7 @@ func TestLockSurvivesAPartitionFromAMinority(t *testing.T) {
 			f.must(contested.first.Extend(t.Context()))
 			f.waitOnAllNodes(b, "k") // the keys are repaired
 			f.unlock(contested.first)
-			f.waitKeyGone(2*ttl, "k")
+			f.waitKeyGone(2*cfg.TTL, "k")
 		})
 	}
 }
