@@ -67,6 +67,8 @@ func onFailedClaim(listen func(schedule.TickEvent)) gocron.JobOption {
 		if failed, ok := errors.AsType[*claim.Error](err); ok {
 			tick := schedule.Tick{Job: job, At: failed.At, Manual: failed.At.Nanosecond() != 0}
 			listen(schedule.TickEvent{Tick: tick, Err: err})
+		} else if err == context.Canceled { // only a manual run that has waited gets this bare error
+			listen(schedule.TickEvent{Tick: schedule.Tick{Job: job, Manual: true}, Err: err})
 		}
 	}))
 }
