@@ -227,6 +227,8 @@ func TestRealSentinel(t *testing.T) {
 		return err == nil && strings.Join(at, ":") == f.pair[1].Addr()
 	})
 	t.Logf("the sentinel took %v", began.Sub(killed).Round(time.Millisecond))
+	// One late reply of the new primary would otherwise make the sentinel fail back.
+	f.must(watcher.Set(t.Context(), "pair", "down-after-milliseconds", "600000").Err())
 	f.must(f.pair[0].Restart(true), f.pair[0].ReplicaOf(f.pair[1]))
 	var votesFrom time.Time
 	waitUntil(t, "the new primary is in quarantine", func() bool {
