@@ -108,12 +108,33 @@ func (c tickCheck) checkRecoveredInTime(log *tickLog, cm commit) {
 			from = end
 		}
 		deadline, ok := c.recoveryDeadline(t, from, bound, waits)
-		if ok && (next.IsZero() || deadline.Before(next)) {
+		if !ok || !next.IsZero() && !deadline.Before(next) {
+			continue
+		}
+		if c.waitedForNextRun(log, cm, deadline, next) {
+			c.counts.excuse(lateAfterNextRun)
+		} else {
 			c.failLate(fmt.Sprintf("had an interrupted %s until %s, and no attempt or report", kind,
 				ended.UTC().Format(clockTime)), t, deadline)
-			return
 		}
+		return
 	}
+}
+
+// waitedForNextRun reports whether the replica of an interrupted run began another run before the
+// deadline, with a token that was ahead of its clock, and the next step followed that run in time.
+// The lock of such a run has a lower token than its claim, and so seems to be the earlier run's.
+func (c tickCheck) waitedForNextRun(log *tickLog, cm commit, deadline, next time.Time) bool {
+	i := slices.IndexFunc(log.runs, func(r *attempt) bool { return r.Token == cm.token })
+	if i < 0 || next.IsZero() {
+		return false
+	}
+	lost := log.runs[i]
+	return slices.ContainsFunc(c.runs[c.id.job], func(r *attempt) bool {
+		ownClock := r.began.Add(time.Duration(r.by.clock.offset.Load()))
+		return r.by == lost.by && r.began.After(lost.ended) && r.began.Before(deadline) &&
+			time.UnixMicro(int64(r.Token)).After(ownClock) && next.Before(r.ended.Add(lostWithin))
+	})
 }
 
 // isOfNewSchedule reports whether the tick is not in a replica's schedule, and was committed before
