@@ -10,13 +10,13 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
+	"github.com/quorumlock/quorumlock/internal/testing/logtest"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -55,25 +55,17 @@ func callTo(ctx context.Context, out *outputBuffer, nodes []string, args ...stri
 
 // An outputBuffer is output that a test can wait for while it is being written.
 type outputBuffer struct {
-	mu   sync.Mutex
-	text bytes.Buffer
+	logtest.Buffer
 	more chan struct{}
 }
 
 func (o *outputBuffer) Write(p []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+	n, err := o.Buffer.Write(p)
 	select {
 	case o.more <- struct{}{}:
 	default:
 	}
-	return o.text.Write(p)
-}
-
-func (o *outputBuffer) String() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.text.String()
+	return n, err
 }
 
 // await waits until the output contains text. Meanwhile it calls the do functions periodically.

@@ -125,11 +125,10 @@ func (c tickCheck) checkRecoveredInTime(log *tickLog, cm commit) {
 // deadline, with a token that was ahead of its clock, and the next step followed that run in time.
 // The lock of such a run has a lower token than its claim, and so seems to be the earlier run's.
 func (c tickCheck) waitedForNextRun(log *tickLog, cm commit, deadline, next time.Time) bool {
-	i := slices.IndexFunc(log.runs, func(r *attempt) bool { return r.Token == cm.token })
-	if i < 0 || next.IsZero() {
+	lost := log.runOf(cm)
+	if lost == nil || next.IsZero() {
 		return false
 	}
-	lost := log.runs[i]
 	return slices.ContainsFunc(c.runs[c.id.job], func(r *attempt) bool {
 		ownClock := r.began.Add(time.Duration(r.by.clock.offset.Load()))
 		return r.by == lost.by && r.began.After(lost.ended) && r.began.Before(deadline) &&
@@ -225,12 +224,20 @@ func (c tickCheck) kindOf(log *tickLog, cm commit) string {
 	return "run"
 }
 
-// endOf returns when the run of a commit ended, or the time of the commit if no run started.
-func (h *tickLog) endOf(cm commit) time.Time {
+// runOf returns the run of a commit, or nil if none started.
+func (h *tickLog) runOf(cm commit) *attempt {
 	for _, r := range h.runs {
 		if r.Token == cm.token {
-			return r.ended
+			return r
 		}
+	}
+	return nil
+}
+
+// endOf returns when the run of a commit ended, or the time of the commit if no run started.
+func (h *tickLog) endOf(cm commit) time.Time {
+	if r := h.runOf(cm); r != nil {
+		return r.ended
 	}
 	return h.commitTimes[cm]
 }
