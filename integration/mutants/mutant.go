@@ -50,8 +50,9 @@ func (m *Mutant) Apply(root string) (before, after string, err error) {
 	return before, strings.Replace(before, m.Old, m.New, 1), nil
 }
 
-// Try runs the test against the mutant, and returns the result and the output of go test.
-func (m *Mutant) Try(ctx context.Context, root string) (Result, string) {
+// tryAlone runs the test on a build that has only this mutant, and returns the result and the
+// output of go test.
+func (m *Mutant) tryAlone(ctx context.Context, root string) (Result, string) {
 	files, err := m.changedFiles(root)
 	if err != nil {
 		return Broken, err.Error()
@@ -65,8 +66,11 @@ func (m *Mutant) Try(ctx context.Context, root string) (Result, string) {
 	if err != nil {
 		return Broken, err.Error()
 	}
-	args := append(goTest("-overlay", overlay, "-failfast", "."), m.testFlags()...)
-	output, passed := m.run(ctx, root, "go", args...)
+	// Most of the time goes into compiling, which is much faster without optimization and debug
+	// information.
+	const fast = "-gcflags=github.com/quorumlock/...=-N -l -dwarf=false"
+	args := append([]string{"test", "-vet=off", fast, "-overlay", overlay, "."}, m.testFlags()...)
+	output, passed := run(ctx, m.dir(root), m.Env, "go", args...)
 	return classify(output, passed), output
 }
 
@@ -86,7 +90,7 @@ func (m *Mutant) changedFiles(root string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	paths, err := filepath.Glob(filepath.Join(root, m.Package, "*_test.go"))
+	paths, err := filepath.Glob(filepath.Join(m.dir(root), "*_test.go"))
 	if err != nil {
 		return nil, err
 	}
@@ -128,28 +132,24 @@ func writeOverlay(dir string, files map[string]string) (string, error) {
 // more than six minutes of CPU time, and shares the processors with other tests.
 const timeoutFlag = "-test.timeout=40m"
 
-// goTest returns the arguments of go test, followed by flags. Most of the time goes into compiling,
-// which is much faster without optimization and debug information.
-func goTest(flags ...string) []string {
-	const fast = "-gcflags=github.com/quorumlock/...=-N -l -dwarf=false"
-	return append([]string{"test", "-vet=off", fast}, flags...)
-}
-
 // testFlags returns the flags that select the mutant's test, for go test or for a test binary.
 func (m *Mutant) testFlags() []string {
-	return []string{"-test.count=1", timeoutFlag, "-test.v", "-test.run", m.Run}
+	return []string{"-test.count=1", timeoutFlag, "-test.failfast", "-test.v", "-test.run", m.Run}
 }
 
-// run runs a program in the directory of the mutant's test, which may be in another module.
-func (m *Mutant) run(
-	ctx context.Context, root, program string, args ...string,
+// dir returns the directory of the mutant's test, which may be in another module.
+func (m *Mutant) dir(root string) string { return filepath.Join(root, m.Package) }
+
+// run runs a program in a directory, with additional environment variables.
+func run(
+	ctx context.Context, dir string, env []string, program string, args ...string,
 ) (output string, passed bool) {
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir = filepath.Join(root, m.Package)
+	cmd.Dir = dir
 	// CI=true makes a test fail if it lacks a server. A skipped test would pass, and the mutant would
 	// seem to survive. The compiler is faster with fewer garbage collections.
 	cmd.Env = append(os.Environ(), "CI=true", "GOGC=800", "RAPID_NOFAILFILE=true")
-	cmd.Env = append(cmd.Env, m.Env...)
+	cmd.Env = append(cmd.Env, env...)
 	out, err := cmd.CombinedOutput()
 	return string(out), err == nil
 }

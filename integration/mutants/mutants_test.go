@@ -57,20 +57,27 @@ func testNames(t *testing.T, pkg string) (names []string) {
 	return names
 }
 
-func TestRunAcceptsOnlyAMutantThatMakesAPassingTestFail(t *testing.T) {
-	t.Parallel()
+// writeModule returns the directory of a new module with these files.
+func writeModule(t *testing.T, files map[string]string) string {
+	t.Helper()
 	dir := t.TempDir()
-	for name, text := range map[string]string{
-		"go.mod": "module example\n\ngo 1.26\n",
-		"a.go":   "package a\n\nconst used, unused = 1, 2\n",
-		"a_test.go": "package a\n\nimport \"testing\"\n\n" +
-			"func TestUsed(t *testing.T) { if used != 1 { t.Fail() } }\n" +
-			"func TestFails(t *testing.T) { for i := range 500 { t.Error(\"line\", i) } }\n",
-	} {
+	files["go.mod"] = "module example\n\ngo 1.26\n"
+	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
+	return dir
+}
+
+func TestRunAcceptsOnlyAMutantThatMakesAPassingTestFail(t *testing.T) {
+	t.Parallel()
+	dir := writeModule(t, map[string]string{
+		"a.go": "package a\n\nconst used, unused = 1, 2\n",
+		"a_test.go": "package a\n\nimport \"testing\"\n\n" +
+			"func TestUsed(t *testing.T) { if used != 1 { t.Fail() } }\n" +
+			"func TestFails(t *testing.T) { for i := range 500 { t.Error(\"line\", i) } }\n",
+	})
 	mutant := func(name, values, run string) Mutant {
 		return Mutant{Name: name, File: "a.go", Old: "1, 2", New: values, Package: ".", Run: run}
 	}

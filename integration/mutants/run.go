@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 )
@@ -21,13 +23,16 @@ func Run(ctx context.Context, root string, all []Mutant, progress io.Writer) err
 	if err != nil {
 		return err
 	}
-	binaries, err := os.MkdirTemp("", "mutants")
+	scratch, err := os.MkdirTemp("", "mutants")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(binaries)
-	r := runner{root: root, binaries: binaries, progress: progress, total: len(all),
-		steps: map[string]func() error{}}
+	defer os.RemoveAll(scratch)
+	r := runner{root: root, scratch: scratch, shared: newSharedBuild(root, all), progress: progress,
+		total: len(all), steps: map[string]func() error{}}
+	if err := r.compileShared(ctx); err != nil {
+		return err
+	}
 	slots := make(chan struct{}, runtime.GOMAXPROCS(0))
 	errs := make([]error, len(all))
 	var running sync.WaitGroup
@@ -39,19 +44,44 @@ func Run(ctx context.Context, root string, all []Mutant, progress io.Writer) err
 		})
 	}
 	running.Wait()
+	fmt.Fprintf(progress, "%d of %d mutants caught\n", r.caught, r.total)
 	return errors.Join(append(errs, ctx.Err())...)
 }
 
 // A runner holds the state that the workers of one Run share.
 type runner struct {
-	root     string
-	binaries string // directory for the test binaries of the unchanged code
-	total    int
+	root    string
+	scratch string // directory for the sources and the test binaries of the shared build
+	shared  *sharedBuild
+	overlay string // of the shared build
+	total   int
 
 	mu       sync.Mutex // guards the fields below
 	progress io.Writer
 	done     int
+	caught   int
 	steps    map[string]func() error // see once
+}
+
+// compileShared writes the sources of the shared build, and compiles its packages. A mutant with a
+// type error would break the tests of all others, so it ends the run at once.
+func (r *runner) compileShared(ctx context.Context) error {
+	files, err := r.shared.files()
+	if err != nil {
+		return err
+	}
+	if r.overlay, err = writeOverlay(r.scratch, files); err != nil {
+		return err
+	}
+	for _, path := range slices.Sorted(maps.Keys(files)) {
+		if dir, name := filepath.Split(path); name == selectorFile {
+			output, ok := run(ctx, dir, nil, "go", "build", "-overlay", r.overlay, "-o", os.DevNull)
+			if !ok {
+				return fmt.Errorf("a mutant does not compile:\n%s", output)
+			}
+		}
+	}
+	return nil
 }
 
 // try returns an error unless the mutant is caught.
@@ -61,7 +91,7 @@ func (r *runner) try(ctx context.Context, m *Mutant) error {
 	err := r.baseline(ctx, m)
 	if err == nil {
 		var output string
-		if result, output = m.Try(ctx, r.root); result != Caught {
+		if result, output = r.test(ctx, m); result != Caught {
 			err = r.saveOutput(m.Name, output)
 		}
 	}
@@ -71,17 +101,34 @@ func (r *runner) try(ctx context.Context, m *Mutant) error {
 	fmt.Fprintf(r.progress, "%3d/%d  %-8s  %6.1fs  %s: %s\n", r.done, r.total, result,
 		time.Since(began).Seconds(), m.Name, m.Rule)
 	if err != nil {
-		return fmt.Errorf("%s: %v\n%w", m.Name, result, err)
+		return fmt.Errorf("%s: %v\n%w\nrepeat: go -C integration run ./mutants/cmd/mutants %q",
+			m.Name, result, err, m.Name)
 	}
+	r.caught++
 	return nil
 }
 
-// baseline returns an error unless the mutant's test passes on the unchanged code. Each package is
-// linked once, because that takes longer than most tests.
+// test runs the test against the mutant, and returns the result and the test's output.
+func (r *runner) test(ctx context.Context, m *Mutant) (Result, string) {
+	if !r.shared.members[m.Name] {
+		return m.tryAlone(ctx, r.root)
+	}
+	env := append([]string{selector + "=" + m.Name}, m.Env...)
+	output, passed := run(ctx, m.dir(r.root), env, r.binary(m), m.testFlags()...)
+	return classify(output, passed), output
+}
+
+// binary returns the path of the shared build's binary that has the mutant's test.
+func (r *runner) binary(m *Mutant) string {
+	return filepath.Join(r.scratch, notInFileName.ReplaceAllString(m.Package, "-")+".test")
+}
+
+// baseline returns an error unless the mutant's test passes while no mutant is active.
 func (r *runner) baseline(ctx context.Context, m *Mutant) error {
-	binary := filepath.Join(r.binaries, notInFileName.ReplaceAllString(m.Package, "-")+".test")
+	binary := r.binary(m)
 	err := r.once(binary, func() error {
-		if output, ok := m.run(ctx, r.root, "go", goTest("-c", "-o", binary, ".")...); !ok {
+		args := []string{"test", "-vet=off", "-overlay", r.overlay, "-c", "-o", binary, "."}
+		if output, ok := run(ctx, m.dir(r.root), nil, "go", args...); !ok {
 			return fmt.Errorf("%s does not compile:\n%w", m.Package, r.saveOutput(m.Name, output))
 		}
 		return nil
@@ -91,7 +138,7 @@ func (r *runner) baseline(ctx context.Context, m *Mutant) error {
 	}
 	test := fmt.Sprint(m.Package, " ", m.Run, " ", m.Env)
 	return r.once(test, func() error {
-		output, passed := m.run(ctx, r.root, binary, m.testFlags()...)
+		output, passed := run(ctx, m.dir(r.root), m.Env, binary, m.testFlags()...)
 		if classify(output, passed) != Survived {
 			return fmt.Errorf("%s does not pass without the mutant:\n%w", test,
 				r.saveOutput("baseline "+m.Name, output))
