@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"maps"
 	"os"
 	"path/filepath"
@@ -74,9 +75,9 @@ func (b *sharedBuild) addFunction(m Mutant, path, before, after string) {
 	if f == nil {
 		return
 	}
-	arguments, named := argumentsOf(f.Type)
+	arguments, ok := argumentsOf(f.Type)
 	function := after[offset(f.Type.Params.Pos()):offset(f.End())]
-	if !named || strings.Contains(function, "recover()") { // a copy is not the deferred function
+	if !ok || strings.Contains(function, "recover()") { // a copy is not the deferred function
 		return
 	}
 	call := fmt.Sprintf("func/*line mutant %s:1*/%s(%s)", m.Name, function, arguments)
@@ -149,8 +150,9 @@ func enclosingFunction(source string, start, end int) *ast.FuncDecl {
 // offset converts a position in the only file of a token.FileSet.
 func offset(p token.Pos) int { return int(p) - 1 }
 
-// argumentsOf returns the arguments that pass on a function's parameters, if all have names.
-func argumentsOf(f *ast.FuncType) (arguments string, named bool) {
+// argumentsOf returns the arguments that pass a function's parameters on to a copy in its body.
+// That is impossible if a parameter has no name, or hides the name of its own type.
+func argumentsOf(f *ast.FuncType) (arguments string, ok bool) {
 	var names []string
 	var dots string
 	for _, field := range f.Params.List {
@@ -158,11 +160,14 @@ func argumentsOf(f *ast.FuncType) (arguments string, named bool) {
 			return "", false
 		}
 		for _, name := range field.Names {
+			if name.Name == "_" || name.Name == strings.TrimLeft(types.ExprString(field.Type), "*") {
+				return "", false
+			}
 			names = append(names, name.Name)
 		}
 		if _, variadic := field.Type.(*ast.Ellipsis); variadic {
 			dots = "..."
 		}
 	}
-	return strings.Join(names, ", ") + dots, !slices.Contains(names, "_")
+	return strings.Join(names, ", ") + dots, true
 }
