@@ -18,7 +18,9 @@ import (
 // fakeProgram stands in for each program that the gate and the nightly run need, so that they build
 // and install nothing. Only the command in $FAILING fails.
 const fakeProgram = `#!/bin/sh
-[ "${0##*/} $*" != "$FAILING" ]
+[ "${0##*/} $*" = "$FAILING" ] || exit 0
+echo "--- FAIL: TestFake (0.00s)"
+exit 1
 `
 
 // runScript runs a script in .ci with fake programs, and returns its output.
@@ -90,13 +92,30 @@ func TestTheGateFailsIfAnyStageFails(t *testing.T) {
 func TestTheNightlyRunContinuesAfterAFailureAndReportsIt(t *testing.T) {
 	const failing = "make test SUITE=long"
 	out, err := runScript(t, failing, "nightly")
-	for _, want := range []string{"ok      make mutants\n", "repeat with: .ci/nightly long\n"} {
+	for _, want := range []string{"ok      make mutants\n", "long: TestFake failed\n",
+		"repeat with: .ci/nightly long\n"} {
 		if err == nil || !strings.Contains(out, want) {
 			t.Errorf("all parts: got %v and\n%s\nwant an error, and %q", err, out, want)
 		}
 	}
 	if out, err := runScript(t, failing, "nightly", "deps"); err != nil {
 		t.Errorf("a part that passes: got %v and\n%s", err, out)
+	}
+}
+
+// The fake go command succeeds without running a test, as the real one does after a rename.
+func TestASimulationThatRunsNoTestFailsAndSaysHowToRepeatIt(t *testing.T) {
+	t.Setenv("SEED", "7")
+	t.Setenv("SCALE", "2")
+	out, err := runScript(t, "", "soak", "simulation", "TestElectors")
+	if logs := regexp.MustCompile(`out/simulation\.\w+`).FindString(out); logs != "" {
+		defer os.RemoveAll("../../../" + logs)
+	}
+	for _, want := range []string{"FAILED  ticksim-TestElectors",
+		"repeat: SEED=7 SCALE=2 .ci/soak simulation 'ticksim TestElectors '\n"} {
+		if err == nil || !strings.Contains(out, want) {
+			t.Errorf("got %v and\n%s\nwant an error, and %q", err, out, want)
+		}
 	}
 }
 
