@@ -47,6 +47,7 @@ type takeoverScene struct {
 	failures []leaderFailure
 	victims  []faultVictim
 	manual   []time.Duration // the times of RunNow
+	edits    []gocronTick    // the jobs and times of Update and RemoveJob
 
 	mu    sync.Mutex // guards the fields below
 	calls []gocronCall
@@ -154,12 +155,14 @@ func (s *takeoverScene) edit() {
 		one.runNow(i)
 		s.manual = append(s.manual, time.Since(s.began))
 	case 2, 3:
+		s.edits = append(s.edits, gocronTick{i, time.Since(s.began)})
 		for _, r := range s.replicas {
 			if time.Now().After(r.frozen.Load()[1]) {
 				r.putJob(i)
 			}
 		}
 	case 4:
+		s.edits = append(s.edits, gocronTick{i, time.Since(s.began)})
 		s.jobs[i].removed = true
 		for _, r := range s.replicas {
 			_ = r.scheduler.RemoveJob(r.jobs[i].ID())

@@ -111,11 +111,23 @@ func (s *takeoverScene) compare(plain *takeoverScene, counts takeoverCounts) (vi
 	}
 	for tick, runs := range without {
 		// A replica counts limited runs itself, so a tick that it takes over replaces a later one.
-		if len(with[tick]) == 0 && len(runs) == 1 && s.jobs[tick.job].runs == 0 {
+		switch lost := len(with[tick]) == 0 && len(runs) == 1 && s.jobs[tick.job].runs == 0; {
+		case lost && s.wasCanceledByEdit(tick):
+			judge(tick, "lost", "an edit canceled the leader's confirmation")
+		case lost:
 			judge(tick, "lost", s.excuseLoss(runs[0], plain))
 		}
 	}
 	return violations
+}
+
+// wasCanceledByEdit reports whether Update or RemoveJob canceled the leader's call for a tick before
+// the nodes had confirmed it. Random delays decide that race, so the two scenes can differ.
+func (s *takeoverScene) wasCanceledByEdit(tick gocronTick) bool {
+	return slices.ContainsFunc(s.calls, func(c gocronCall) bool {
+		return c.gocronTick == tick && c.led && !c.waited() && errors.Is(c.err, context.Canceled) &&
+			slices.Contains(s.edits, gocronTick{tick.job, c.answered})
+	})
 }
 
 // excuseRepeat returns why the option is not the cause of a tick's last run, or "".
@@ -300,6 +312,8 @@ func (s *takeoverScene) checkCrontabs(counts takeoverCounts) (violations []strin
 				counts["crontabs: run"]++
 			case s.followsRunNow(at):
 				counts["crontabs: displaced by a RunNow"]++
+			case s.wasCanceledByEdit(tick):
+				counts["crontabs: an Update canceled the leader's confirmation"]++
 			case s.wasOnLeader(at):
 				counts["crontabs: queued or starting on the failing leader, or within its guard"]++
 			default:
