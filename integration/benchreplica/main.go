@@ -1,5 +1,6 @@
 // Command benchreplica is one replica of a service for "make bench SUITE=schedulers". It runs one
-// job every second with the given library, and shuts down gracefully when its input is closed.
+// job every second with the given library, and shuts down gracefully on SIGTERM or when its
+// input is closed.
 //
 //	benchreplica quorumlock|once|gocron|river|dbos FIRST-TICK RUN-TIME
 //
@@ -20,6 +21,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	redislock "github.com/go-co-op/gocron-redis-lock/v2"
@@ -61,9 +64,26 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	terminated := make(chan os.Signal, 1)
+	signal.Notify(terminated, syscall.SIGTERM)
 	emit("ready", time.Now(), 0)
-	_, err = io.Copy(io.Discard, os.Stdin)
+	err = awaitShutdown(terminated)
 	return errors.Join(err, stop())
+}
+
+// awaitShutdown waits for a signal or the end of the input. It returns an error if reading fails.
+func awaitShutdown(signals <-chan os.Signal) error {
+	inputEnded := make(chan error, 1)
+	go func() { // ends with the input or the process
+		_, err := io.Copy(io.Discard, os.Stdin)
+		inputEnded <- err
+	}()
+	select {
+	case <-signals:
+		return nil
+	case err := <-inputEnded:
+		return err
+	}
 }
 
 // emit prints an event. The Unix time in seconds identifies the tick.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
@@ -40,6 +41,7 @@ const (
 
 const (
 	deployInRun    fault = "deploy during a run"
+	deployStopsAll fault = "deploy stops all replicas"
 	restartWhenDue fault = "Redis restarts when due"
 	allFaults      fault = "all" // the rows with the sums
 )
@@ -54,7 +56,7 @@ func programsWith(variant string) []scheduler {
 }
 
 func newProgramServices(program string) (all []*service) {
-	for _, f := range []fault{deployInRun, runnerKilled, restartWhenDue, redisWiped} {
+	for _, f := range []fault{deployInRun, deployStopsAll, runnerKilled, restartWhenDue, redisWiped} {
 		for _, s := range programs() {
 			all = append(all, &service{scheduler: s, fault: f, program: program,
 				runTime: programRunTime, group: replicaproc.Group[event]{Decode: decode}})
@@ -137,6 +139,24 @@ func (s *service) deployDuringRun(ctx context.Context, from int64) error {
 	return nil
 }
 
+// recreateReplicas deploys like the strategy Recreate of Kubernetes. It sends SIGTERM to all
+// replicas and waits for their exit. After the pause, it starts the new ones without spacing.
+func (s *service) recreateReplicas(ctx context.Context, pause time.Duration) error {
+	old := s.group.Replicas()
+	for _, r := range old {
+		if err := r.Signal(syscall.SIGTERM); err != nil {
+			return err
+		}
+	}
+	for _, r := range old {
+		if !r.WaitFor(patience) {
+			return fmt.Errorf("%s did not shut down within %v of SIGTERM", r.Name, patience)
+		}
+	}
+	sleep.For(ctx, pause)
+	return s.addReplicas(ctx)
+}
+
 // addProgramRows adds a row for the quiet periods of each program, one for each service, and the
 // sum of each library.
 func addProgramRows(t *report.Table, services []*service, quietFrom, faultFrom int64) {
@@ -186,10 +206,12 @@ func programTable(redisLockVersion string) report.Table {
 			" in every second period. \"none\" adds up the periods before the faults.",
 			replicas, startSpacing, programPeriod, programRunTime, faultRounds),
 		Columns: []report.Column{
-			{Name: "fault", Text: true, Help: fmt.Sprintf("a deploy shuts a replica down gracefully,"+
-				" starts a new one and waits %v, three times, and begins with the runner. A killed runner"+
-				" is replaced at once. Redis shuts down 1 s before a period, and returns with its data"+
-				" after %v. A wipe is FLUSHALL during a run.", deployPause, downtime)},
+			{Name: "fault", Text: true, Help: fmt.Sprintf("a deploy during a run shuts a replica"+
+				" down gracefully, starts a new one and waits %v, three times, and begins with the"+
+				" runner. The other deploy sends SIGTERM to all replicas 1 s before a period, and"+
+				" starts the new ones together %v after the last exit. A killed runner is replaced"+
+				" at once. Redis shuts down 1 s before a period, and returns with its data after"+
+				" %v. A wipe is FLUSHALL during a run.", deployPause, outage, downtime)},
 			{Name: "job", Text: true, Help: "a `CronJob`, or a `DurationJob` without a start time."},
 			{Name: "scheduler", Text: true, Help: "gocron-redis-lock is " + redisLockVersion +
 				", with `WithTries(1)` as in its README. All other options are the defaults."},

@@ -2,6 +2,8 @@ package schedulers
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -9,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/integration/internal/postgres"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 )
 
 func TestTicksAreCountedByOutcome(t *testing.T) {
@@ -90,11 +93,56 @@ func TestTheLastRowsOfTheProgramAddUpEachLibrary(t *testing.T) {
 	for _, row := range table.Rows[len(table.Rows)-3:] {
 		got = append(got, strings.Join(row, "|"))
 	}
-	want := []string{"all|both|gocron-redis-lock|64|8|56|not measured",
-		"all|both|NewScheduler|64|8|56|48", "all|both|NewScheduler, RepeatUnfinished|64|8|56|48"}
+	want := []string{"all|both|gocron-redis-lock|80|10|70|not measured",
+		"all|both|NewScheduler|80|10|70|60",
+		"all|both|NewScheduler, RepeatUnfinished|80|10|70|60"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
+}
+
+// terminableReplica ignores its input, and prints an event when it gets SIGTERM.
+const terminableReplica = `#!/bin/sh
+trap 'echo terminated 0 0; exit 0' TERM
+echo ready 0 0
+while :; do sleep 0.1; done
+`
+
+func TestADeployTerminatesAllReplicasBeforeItStartsNewOnes(t *testing.T) {
+	t.Parallel()
+	long.Processes(t)
+	s := &service{program: writeProgram(t, terminableReplica)}
+	s.group.Decode = decode
+	t.Cleanup(s.group.Kill)
+	if err := s.addReplicas(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	const deploys = 2 // the second one also finds replicas that have exited
+	for range deploys {
+		if err := s.recreateReplicas(t.Context(), 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var got []string
+	for _, e := range s.recorded() {
+		got = append(got, e.kind)
+	}
+	starts := slices.Repeat([]string{ready}, replicas)
+	stops := slices.Repeat([]string{"terminated"}, replicas)
+	want := slices.Concat(starts, stops, starts, stops, starts)
+	if !slices.Equal(got, want) {
+		t.Errorf("got events %q, want %q", got, want)
+	}
+}
+
+// writeProgram returns the path of an executable file with the given text.
+func writeProgram(t *testing.T, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "replica")
+	if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 func TestRowsThatWereNotMeasuredSaySo(t *testing.T) {

@@ -103,6 +103,8 @@ func (s *service) inject(ctx context.Context, from int64) error {
 		return s.deploy(ctx)
 	case deployInRun:
 		return s.deployDuringRun(ctx, from)
+	case deployStopsAll:
+		return s.recreateReplicas(ctx, outage)
 	case serverRestart, restartWhenDue:
 		return s.restart(ctx, s.nodes[:min(1, len(s.nodes))])
 	case redisWiped:
