@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -147,23 +146,16 @@ func (c *checker) mayBeCanceled(job string, h *tickLog, before time.Time) bool {
 	return mayArriveLate
 }
 
-// A cancelScene has an operator and one replica with a slow clock. A node has just restarted empty,
-// so a Cancel covers the tokens that this replica's clock gives in the next seconds.
-type cancelScene struct {
-	*operator
-	replica *process
-}
-
 // The checker must accept a canceled run if its claim raced with the Cancel, and only then.
 func TestCheckerKnowsWhichRunsACancelMayEnd(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		act       func(cancelScene)
+		act       func(*scene, *process)
 		violation bool
 	}{
-		"Cancel returns between claim and commit": {act: func(s cancelScene) {
-			s.afterFirst("claim", func() {
-				s.replica.freeze(100 * time.Millisecond)
+		"Cancel returns between claim and commit": {act: func(s *scene, p *process) {
+			s.afterNext("claim", func(fakenode.Executed) {
+				p.freeze(100 * time.Millisecond)
 				s.background.Go(func() {
 					time.Sleep(10 * time.Millisecond) // until all nodes have the claim
 					s.call(opCancel, "job", time.Time{})
@@ -171,12 +163,12 @@ func TestCheckerKnowsWhichRunsACancelMayEnd(t *testing.T) {
 			})
 			s.call(opTrigger, "job", time.Time{})
 		}},
-		"a failed Cancel arrives after the claim": {act: func(s cancelScene) {
-			s.afterFirst("ticks", func() { s.delayRequestsBriefly(30 * time.Second) })
+		"a failed Cancel arrives after the claim": {act: func(s *scene, _ *process) {
+			s.afterNext("ticks", func(fakenode.Executed) { s.delayRequestsBriefly(30 * time.Second) })
 			s.call(opCancel, "job", time.Time{})
 			s.call(opTrigger, "job", time.Time{})
 		}},
-		"Cancel returns before the claim": {violation: true, act: func(s cancelScene) {
+		"Cancel returns before the claim": {violation: true, act: func(s *scene, _ *process) {
 			s.call(opCancel, "job", time.Time{})
 			s.call(opTrigger, "job", time.Time{})
 			unrecorded := s.newClient(&action{})
@@ -203,43 +195,17 @@ func TestCheckerKnowsWhichRunsACancelMayEnd(t *testing.T) {
 	}
 }
 
-// runCancelScene calls act in a new scene, and returns the violations.
-func runCancelScene(got *counts, trace *seeded.Trace, act func(cancelScene)) []string {
-	sc := &scenario{nodes: 3, maxDelay: time.Millisecond, faultFree: true, operated: true}
-	cl := &cluster{scenario: sc, counts: got, trace: trace, over: make(chan struct{})}
-	close(cl.over) // so that the operator's messages do not get lost
-	cl.checker = newChecker(cl)
-	cl.startNodes()
-	job := newJobConfig("job", 365*day, settings{attempts: 1, history: 20})
-	job.durations = []time.Duration{time.Hour}
-	p := newReplica(cl, 0, config{job}).current
-	p.clock.offset.Store(int64(-20 * time.Second))
-	time.Sleep(warmUp)
-	cl.nodes[0].RestartEmpty()
-	act(cancelScene{&operator{cl, sc.rand(operatorStream)}, p})
+// runCancelScene calls act with one replica whose clock is slow, and returns the violations. A node
+// has just restarted empty, so a Cancel covers this clock's tokens of the next seconds.
+func runCancelScene(got *counts, trace *seeded.Trace, act func(*scene, *process)) []string {
+	s := newScene(scenario{operated: true, scripted: sceneJob(365*day, time.Hour, atMostOnce)},
+		got, trace)
+	p := s.startProcess(-20 * time.Second)
+	s.sleepUntil(0)
+	s.nodes[0].RestartEmpty()
+	act(s, p)
 	time.Sleep(time.Minute)
-	p.redeploy()
-	cl.background.Wait()
-	cl.checker.checkActions()
-	return cl.checker.errs
-}
-
-// afterFirst calls do once, when any node has executed a script.
-func (s cancelScene) afterFirst(script string, do func()) {
-	once := sync.OnceFunc(do)
-	for i, n := range s.nodes {
-		n.OnExecuted(func(e fakenode.Executed) {
-			if s.checker.onExecuted(i, e); e.Script == script {
-				once()
-			}
-		})
-	}
-}
-
-// delayRequestsBriefly delays the requests of the next few round trips by d.
-func (s cancelScene) delayRequestsBriefly(d time.Duration) {
-	for _, n := range s.nodes {
-		n.Faults().DelayRequests(fakenode.Fixed(d))
-		time.AfterFunc(10*s.maxDelay, func() { n.Faults().DelayRequests(nil) })
-	}
+	s.stop()
+	s.checker.checkActions()
+	return s.checker.errs
 }

@@ -91,12 +91,13 @@
 //
 // A checker accepts a deviation only with an excuse from excuses_test.go, which names an assumption
 // or a limit in docs/guarantees.md. testdata has each test's usual share of each excuse, and a run
-// fails if a share doubles. QUORUMLOCK_TICK_RECORD=1 stores the shares of a run instead.
+// fails if a share doubles. QUORUMLOCK_TICK_RECORD=1 stores the shares of a run instead. An excuse
+// that is too rare for a share needs a scene in excusescenes_test.go, which causes its race.
 //
 // By default these tests simulate 90 minutes around the clock change, with 10 seeds, or with 2 in
-// TestOperator and TestTable. "make soak SUITE=simulation" uses 50 new seeds, with whole days in
-// TestTicks, twice three hours in TestOperator, and otherwise six hours. The comment on TestTicks
-// explains how to run other seeds.
+// TestOperator and TestTable. "make soak SUITE=simulation" uses new seeds, with whole days in
+// TestTicks, twice three hours in TestOperator, and otherwise six hours. .ci/soak has the number of
+// seeds for each test. The comment on TestTicks explains how to run other seeds.
 //
 // TestExactlyOnce gives a job of Add, a row and reminders WithExactlyOnce, on one node and on three,
 // for 20 minutes. Besides the faults above, all nodes lose their data, the database fails, replicas

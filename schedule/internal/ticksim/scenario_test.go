@@ -49,6 +49,7 @@ type scenario struct {
 	slow      slowness      // the only fault, if it is set; see slow_test.go
 	mix       *mix          // replaces the jobs and faults, if it is set; see progress_test.go
 	restarts  *restartScene // likewise; see restarts_test.go
+	scripted  config        // the jobs of a scene, which has no random faults; see scene_test.go
 
 	checkpointed bool // all jobs have WithExactlyOnce; see once_test.go
 }
@@ -134,6 +135,9 @@ var newYork = func() *time.Location {
 
 // jobs returns the three jobs. Each has catch-up and three attempts in every second seed.
 func (sc *scenario) jobs() []jobConfig {
+	if sc.scripted != nil {
+		return sc.scripted
+	}
 	if sc.slow.kind != "" {
 		return slowJobs()
 	}

@@ -92,7 +92,21 @@ func TestADoubledShareFails(t *testing.T) {
 	}
 }
 
-// With -v, it also lists the excuses that no recorded run has used.
+// An excuse that no test needs could only hide a fault.
+func TestEachExcuseHasAShareOrAScene(t *testing.T) {
+	t.Parallel()
+	used := make(map[string]int)
+	files, _ := filepath.Glob("testdata/Test*.json")
+	for _, file := range files {
+		maps.Copy(used, readShares(t, file).Excused)
+	}
+	for _, e := range allExcuses {
+		if _, hasScene := excuseScenes[e]; !hasScene && used[e.what] == 0 && progressShares[e] == 0 {
+			t.Errorf("no test is known to need %q: add it to excuseScenes, or delete it", e.what)
+		}
+	}
+}
+
 func TestEachExcuseCitesTheGuarantees(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../../docs/guarantees.md")
@@ -100,15 +114,7 @@ func TestEachExcuseCitesTheGuarantees(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := strings.Join(strings.Fields(string(page)), " ")
-	used := make(map[string]int)
-	files, _ := filepath.Glob("testdata/Test*.json")
-	for _, file := range files {
-		maps.Copy(used, readShares(t, file).Excused)
-	}
 	for _, e := range allExcuses {
-		if used[e.what] == 0 {
-			t.Logf("unused: %s", e.what)
-		}
 		if !strings.Contains(text, "**"+string(e.limit)+"**") {
 			t.Errorf("%q relies on %q, which docs/guarantees.md does not have in bold", e.what, e.limit)
 		}

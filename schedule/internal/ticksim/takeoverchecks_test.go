@@ -121,8 +121,8 @@ func (s *takeoverScene) compare(plain *takeoverScene, counts takeoverCounts) (vi
 	return violations
 }
 
-// wasCanceledByEdit reports whether Update or RemoveJob canceled the leader's call for a tick before
-// the nodes had confirmed it. Random delays decide that race, so the two scenes can differ.
+// wasCanceledByEdit reports whether Update or RemoveJob canceled the leader's call for a tick
+// before the nodes had confirmed it. Random delays decide that race, so the two scenes can differ.
 func (s *takeoverScene) wasCanceledByEdit(tick gocronTick) bool {
 	return slices.ContainsFunc(s.calls, func(c gocronCall) bool {
 		return c.gocronTick == tick && c.led && !c.waited() && errors.Is(c.err, context.Canceled) &&
