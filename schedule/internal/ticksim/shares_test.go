@@ -33,7 +33,11 @@ func checkShares(t *testing.T, got shares) {
 			t.Fatal(err)
 		}
 	}
-	for _, violation := range got.beyond(readShares(t, file)) {
+	spare := 0.0
+	if wholeDays() {
+		spare = worstFault
+	}
+	for _, violation := range got.beyond(readShares(t, file), spare) {
 		t.Error(violation)
 	}
 }
@@ -50,13 +54,18 @@ func readShares(t *testing.T, file string) (s shares) {
 	return s
 }
 
+// worstFault is about how many ticks one fault can cost: all replicas are down for eight minutes,
+// and the nodes restart meanwhile. That alone can exceed the margin of a rare excuse. The nightly
+// run has few seeds, and new ones, so it allows for one such fault more.
+const worstFault = 30
+
 // beyond describes the excuses whose share has doubled, unless chance explains that in this run or
-// in the usual one.
-func (s shares) beyond(usual shares) (violations []string) {
+// in the usual one. spare widens the margin for chance in this run.
+func (s shares) beyond(usual shares, spare float64) (violations []string) {
 	scale := float64(s.Due) / float64(usual.Due)
 	for what, n := range s.Excused {
 		before := float64(usual.Excused[what])
-		limit := max(2*before*scale, byChance(before*scale), byChance(before)*scale)
+		limit := max(2*before*scale, byChance(before*scale)+spare, byChance(before)*scale)
 		if float64(n) >= limit {
 			violations = append(violations, fmt.Sprintf("%q was excused %d times in %d ticks,"+
 				" want about %.0f and fewer than %.0f", what, n, s.Due, before*scale, limit))
@@ -76,16 +85,20 @@ func TestADoubledShareFails(t *testing.T) {
 		what  string
 		n     int
 		due   int64
+		spare float64
 		fails bool
 	}{
-		{"frequent", 4000, 100_000, true},
-		{"frequent", 3900, 100_000, false},
-		{"frequent", 10, 100, false},
-		{"frequent", 50, 100, true},
-		{"new", 5, 10_000, false},
-		{"new", 25, 10_000, true},
+		{"frequent", 4000, 100_000, 0, true},
+		{"frequent", 4000, 100_000, worstFault, true},
+		{"frequent", 3900, 100_000, 0, false},
+		{"frequent", 10, 100, 0, false},
+		{"frequent", 50, 100, 0, true},
+		{"new", 5, 10_000, 0, false},
+		{"new", 25, 10_000, 0, true},
+		{"new", 25, 2000, worstFault, false},
+		{"new", 50, 2000, worstFault, true},
 	} {
-		got := shares{Due: c.due, Excused: map[string]int{c.what: c.n}}.beyond(usual)
+		got := shares{Due: c.due, Excused: map[string]int{c.what: c.n}}.beyond(usual, c.spare)
 		if (got != nil) != c.fails {
 			t.Errorf("%+v: got the violations %q", c, got)
 		}

@@ -103,8 +103,13 @@ func TestTicks(t *testing.T) {
 		got.reported.Load() == 0) {
 		t.Error("want ticks that were caught up, were retried, and were reported")
 	}
-	if got.missedShare() >= 0.01 {
-		t.Errorf("%.2f %% of the ticks did not run, want less than 1 %%", 100*got.missedShare())
+	limit := 0.01
+	if due := got.due.Load(); len(scenarios) < 20 { // chance can take a few seeds above the share
+		limit = float64(seeded.Cap(limit, uint64(due))+1) / float64(due)
+	}
+	if got.missedShare() >= limit {
+		t.Errorf("%.2f %% of the ticks did not run, want less than %.2f %%", 100*got.missedShare(),
+			100*limit)
 	}
 }
 
