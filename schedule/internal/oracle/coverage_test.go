@@ -9,7 +9,9 @@ import (
 	"go/types"
 	"iter"
 	"path/filepath"
+	"reflect"
 	"regexp"
+	"runtime"
 	"testing"
 
 	"github.com/go-co-op/gocron/v2"
@@ -39,7 +41,7 @@ func TestEachOptionOfGocronIsUsed(t *testing.T) {
 // optionsOfGocron returns the functions that create an option, a listener or a job definition.
 func optionsOfGocron() (names []string) {
 	optionType := regexp.MustCompile(`(Option|Listener|Definition)$`)
-	source := must(build.Import("github.com/go-co-op/gocron/v2", ".", 0))
+	source := must(build.ImportDir(sourceOfGocron(), 0))
 	for f := range nodesOf[*ast.FuncDecl](source.Dir, source.GoFiles) {
 		if f.Recv == nil && f.Name.IsExported() && f.Type.Results != nil &&
 			optionType.MatchString(types.ExprString(f.Type.Results.List[0].Type)) {
@@ -47,6 +49,14 @@ func optionsOfGocron() (names []string) {
 		}
 	}
 	return names
+}
+
+// sourceOfGocron returns the directory of the gocron that this test was built with. build.Import
+// would find the version in go.mod, even if -modfile has selected another.
+func sourceOfGocron() string {
+	f := runtime.FuncForPC(reflect.ValueOf(gocron.NewScheduler).Pointer())
+	file, _ := f.FileLine(f.Entry())
+	return filepath.Dir(file)
 }
 
 // nodesOf yields the syntax of one type in the given files.
