@@ -12,6 +12,9 @@ import (
 func (t *trial) adapted() program {
 	p := t.program
 	p.jobs = slices.Clone(p.jobs)
+	for i, j := range p.jobs {
+		p.jobs[i].keepsLimit = j.Runs > 0
+	}
 	for _, d := range t.allowed {
 		if d.adaptScheduler != nil {
 			d.adaptScheduler(t, &p)
