@@ -64,21 +64,40 @@ func (a *audit) metRun(k *tick) bool {
 	})
 }
 
-// isFull reports whether the runs of a process had reached the scheduler's limit.
+// isFull reports whether the runs and waiting calls of a process had reached the scheduler's limit.
 func (a *audit) isFull(p *process, at time.Duration) bool {
 	return a.Limit > 0 && int(a.Limit) <= len(filter(a.got.runs, func(r run) bool {
-		return r.version.process == p && r.start-promptly <= at && at <= r.end+claimTime
+		if r.version.process != p {
+			return r.locked().has(at) && a.mayWaitFor(p, r, at)
+		}
+		return r.start-promptly <= at && at <= r.end+claimTime
 	}))
+}
+
+// mayWaitFor reports whether a process can have a call that waits for the manual run of another
+// process. Such a call holds a slot of the limit. The calls of other jobs are skipped instead.
+func (a *audit) mayWaitFor(p *process, r run, at time.Duration) bool {
+	j := r.version.job
+	takesTurns := j.isOneTime() || j.AtStart && j.Runs > 0
+	hasJob := func(v *version) bool { return v.process == p && v.Name == j.Name && v.isUp(at, at) }
+	return takesTurns && r.started.Tick.Manual && slices.ContainsFunc(a.fleet, func(x *replica) bool {
+		return slices.ContainsFunc(x.versions, hasJob)
+	})
 }
 
 // queueEnd returns until when a tick can have waited in the queue of a limit.
 func (a *audit) queueEnd(k *tick) time.Duration {
 	end := k.due()
-	for a.LimitMode == gocron.LimitModeWait && slices.ContainsFunc(a.versions,
-		func(v *version) bool { return a.isFull(v.process, end) }) {
+	for a.isQueued(end) {
 		end += time.Second
 	}
 	return end
+}
+
+// isQueued reports whether a call of the job can have waited for a slot at the given time.
+func (a *audit) isQueued(at time.Duration) bool {
+	return a.LimitMode == gocron.LimitModeWait &&
+		slices.ContainsFunc(a.versions, func(v *version) bool { return a.isFull(v.process, at) })
 }
 
 // graceEnd returns until when a tick can start at most.
