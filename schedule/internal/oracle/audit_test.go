@@ -133,7 +133,7 @@ func (a *audit) tickAt(at time.Duration) *tick {
 
 // flag records a fault, unless the manual allows it.
 func (a *audit) flag(k *tick, f fault) {
-	for _, allowed := range allowances {
+	for _, allowed := range a.granted {
 		if allowed.fault == f && allowed.applies(a, k) {
 			a.used[allowed] = true
 			return

@@ -11,8 +11,8 @@
 // paused for a reason, or be reported. An unfinished run must be repeated or reported. Each report
 // must be true, and the history and the log must agree with what the task did.
 //
-// Only the list in allowances_test.go excuses a fault, and each entry quotes the manual. With -v,
-// the test prints the share of the seeds that needs each entry.
+// Only the list in allowances_test.go excuses a fault. Each entry quotes the manual, and names a
+// seed that needs it. With -v, the test prints the share of the seeds that uses each entry.
 //
 // # The comparison
 //
@@ -23,7 +23,10 @@
 // Only the list in differences_test.go allows anything else, and docs/gocron.md has the same list.
 // Further tests fail if an entry is needless, or if gocron has an option that no program uses.
 //
-// gocron orders simultaneous events at random, so such a program must not depend on that order.
+// gocron orders simultaneous events at random, so such a program should not depend on that order.
+// A few still do. After a mismatch, plain gocron therefore runs again, and the recorded events must
+// match one of its runs in full. NewScheduler never runs again, and few seeds may need this.
+//
 // The program of an even seed is eventful instead, and is only audited. It has crashes, actions
 // during claims, an operator, RepeatUnfinished, jobs of one replica, and careless tasks.
 //

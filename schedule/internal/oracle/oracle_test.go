@@ -14,29 +14,59 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 )
 
+// fleetSizes lists the numbers of replicas on which each program runs.
+var fleetSizes = []int{1, 3}
+
 func TestPrograms(t *testing.T) {
 	t.Parallel()
 	first := seeded.Number(t, "QUORUMLOCK_SEED", 1)
 	seeds := seeded.Number(t, "QUORUMLOCK_PROGRAMS", long.Size[uint64](300, 20))
 	users := make(map[*allowance][]uint64)
+	var racy []uint64
 	for seed := first; seed < first+seeds; seed++ {
 		used := make(map[*allowance]bool)
-		for _, replicas := range []int{1, 3} {
+		isRacy := false
+		for _, replicas := range fleetSizes {
 			t.Run(fmt.Sprintf("seed=%d/replicas=%d", seed, replicas), func(t *testing.T) {
-				trial := &trial{program: draw(seed), replicas: replicas, allowed: differences}
-				if violations := seeded.Simulate(t, seed, trial.run); len(violations) > 0 {
-					t.Errorf("\n%v\n%s", trial.program, strings.Join(violations, "\n"))
-				}
+				trial := newTrial(seed, replicas)
+				checkTrial(t, seed, trial)
+				isRacy = isRacy || !t.Failed() && len(trial.mismatches) > 0
 				maps.Copy(used, trial.used)
 			})
 		}
 		for a := range used {
 			users[a] = append(users[a], seed)
 		}
+		if isRacy {
+			racy = append(racy, seed)
+		}
 	}
 	for _, a := range allowances {
 		checkShare(t, a, users[a], seeds)
 	}
+	if limit := seeded.Cap(racyShare, seeds); len(racy) > limit {
+		t.Errorf("the seeds %v match only a later run of plain gocron, want at most %d", racy, limit)
+	}
+}
+
+// racyShare limits the seeds whose comparison needs another run of plain gocron.
+const racyShare = 0.002
+
+// checkTrial runs a trial once. It fails the test for each violation, unless plain gocron has only
+// raced with itself.
+func checkTrial(t *testing.T, seed uint64, trial *trial) {
+	violations := seeded.Simulate(t, seed, trial.run)
+	if len(violations) == 0 {
+		return
+	}
+	text := fmt.Sprintf("\n%v\n%s", trial.program, strings.Join(violations, "\n"))
+	found := violations[1:] // the first line names the trace
+	onlyMismatches := len(found) > 0 && slices.Equal(found, trial.mismatches)
+	if onlyMismatches && trial.matchesAnotherReference(t, seed) {
+		t.Log("only a later run of plain gocron matches:", text)
+		return
+	}
+	t.Error(text)
 }
 
 // checkShare logs how many of the seeds have needed an allowance, and limits that for a rare race.
@@ -64,6 +94,43 @@ func TestEachAllowanceQuotesTheManual(t *testing.T) {
 	}
 }
 
+// The tested allowance comes last, so the audit uses it only if no other one applies. A seed does
+// not fix the order of goroutines, so a program can need several runs. Each of them must pass.
+func TestEachAllowanceIsNeeded(t *testing.T) {
+	t.Parallel()
+	long.Test(t)
+	const runs = 200
+	for i, a := range allowances {
+		others, needed := slices.Delete(slices.Clone(allowances), i, i+1), false
+		for run := 0; run < runs && !needed && !t.Failed(); run++ {
+			trial := newTrial(a.seed, fleetSizes[run%len(fleetSizes)])
+			trial.granted = append(others, a)
+			checkTrial(t, a.seed, trial)
+			needed = trial.used[a]
+		}
+		if !needed {
+			t.Fatalf("%s: seed %d does not need %q: find another seed, or delete the allowance",
+				a.fault, a.seed, a.sentence)
+		}
+	}
+}
+
+func TestAnotherReferenceExcusesOnlyPlainGocron(t *testing.T) {
+	t.Parallel()
+	long.Test(t)
+	const seed = 1
+	trial, extra := newTrial(seed, 1), event{class: ofCall, text: "only one side has it"}
+	checkTrial(t, seed, trial)
+	trial.want.events[extra]++
+	if len(trial.compare()) == 0 || !trial.matchesAnotherReference(t, seed) {
+		t.Error("plain gocron deviates once: want a mismatch, and then a match")
+	}
+	trial.got.events[extra]++
+	if trial.matchesAnotherReference(t, seed) {
+		t.Error("NewScheduler deviates once: got a match, want none")
+	}
+}
+
 // This also shows that the comparison can fail.
 func TestEachDifferenceIsNeeded(t *testing.T) {
 	t.Parallel()
@@ -83,7 +150,8 @@ func TestEachDifferenceIsNeeded(t *testing.T) {
 // passes reports whether a program shows only the allowed differences. A panic fails the test.
 func passes(t *testing.T, seed uint64, allowed []difference) (ok bool) {
 	failures := seeded.Simulate(t, seed, func(trace *seeded.Trace) []string {
-		trial := &trial{program: draw(seed), replicas: 3, allowed: allowed}
+		trial := newTrial(seed, 3)
+		trial.allowed = allowed
 		ok = len(trial.run(trace)) == 0
 		return nil
 	})
