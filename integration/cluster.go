@@ -6,13 +6,9 @@ import (
 	"fmt"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/missing"
 )
-
-// startTimeout limits the start of a node, excluding the time to get the image.
-const startTimeout = time.Minute
 
 // A Cluster is a set of independent nodes. For a Redis Cluster, see package rediscluster.
 type Cluster struct {
@@ -29,8 +25,6 @@ func Start(ctx context.Context, count int, opts ...Option) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
 	nodes, errs := make([]*Node, count), make([]error, count)
 	var wg sync.WaitGroup
 	for i := range nodes {

@@ -17,15 +17,21 @@ import (
 // few CPUs is no faster, and starves everything else.
 var engineSlots = make(chan struct{}, max(1, runtime.NumCPU()/2))
 
-// withEngineSlot waits for a free slot and then calls do.
-func withEngineSlot(ctx context.Context, do func() error) error {
+// withEngineSlot waits for a free slot until ctx ends, and then gives do faultTimeout. That limit
+// excludes the wait, which on a busy machine can take minutes behind the nodes of other tests.
+//
+// The end of ctx does not cancel do, or the engine could create a container that this process does
+// not know.
+func withEngineSlot(ctx context.Context, do func(context.Context) error) error {
 	select {
 	case engineSlots <- struct{}{}:
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 	defer func() { <-engineSlots }()
-	return do()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), faultTimeout)
+	defer cancel()
+	return do(ctx)
 }
 
 // ErrNoEngine means that no container engine is reachable. Nothing was started.

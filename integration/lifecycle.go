@@ -56,9 +56,10 @@ func (n *Node) StartEmpty() error {
 		if n.mappedAddr != "" {
 			return errors.New("already running")
 		}
-		if err := withEngineSlot(ctx, func() error {
+		err := withEngineSlot(context.WithoutCancel(ctx), func(ctx context.Context) error {
 			return n.container.CopyToContainer(ctx, nil, emptyFile, 0o644)
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 		return n.start(ctx)
@@ -69,7 +70,8 @@ func (n *Node) start(ctx context.Context) error {
 	if n.mappedAddr != "" {
 		return errors.New("already running")
 	}
-	if err := withEngineSlot(ctx, func() error { return n.container.Start(ctx) }); err != nil {
+	ctx = context.WithoutCancel(ctx) // each step has its own time limit
+	if err := withEngineSlot(ctx, n.container.Start); err != nil {
 		return err
 	}
 	return n.connect(ctx)

@@ -22,7 +22,7 @@ import (
 	"github.com/testcontainers/testcontainers-go"
 )
 
-// faultTimeout limits each fault operation, including the wait for the engine.
+// faultTimeout limits each fault operation, and each step of starting or removing a node.
 const faultTimeout = time.Minute
 
 // Labels of each container: the test run, by which .ci/with-engine finds leftovers, and the node.
@@ -97,10 +97,6 @@ func (n *Node) create(
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	// Do not cancel halfway, or the engine would create a container that this process does not
-	// know.
-	createCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), startTimeout)
-	defer cancel()
 	request := testcontainers.ContainerRequest{
 		Image:              image,
 		Entrypoint:         append([]string{"sh", "-c", startScript, "start.sh"}, inline...),
@@ -110,8 +106,8 @@ func (n *Node) create(
 		Files:              files,
 		HostConfigModifier: n.settings.attach,
 	}
-	err := withEngineSlot(ctx, func() error {
-		got, err := testcontainers.GenericContainer(createCtx,
+	err := withEngineSlot(ctx, func(ctx context.Context) error {
+		got, err := testcontainers.GenericContainer(ctx,
 			testcontainers.GenericContainerRequest{
 				ContainerRequest: request, Logger: quiet{}})
 		if c, ok := got.(*testcontainers.DockerContainer); ok && c != nil {
@@ -191,6 +187,8 @@ func (n *Node) files(image string) ([]testcontainers.ContainerFile, error) {
 // connect finds the container's mapped port and waits until this node's server answers there. It
 // then points the proxies at that port, and waits until the server has loaded its data.
 func (n *Node) connect(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, faultTimeout)
+	defer cancel()
 	portOwner := n.container
 	if owner := n.settings.networkOwner; owner != nil {
 		portOwner = owner.container // it maps the ports of both
@@ -314,10 +312,8 @@ func (n *Node) close() error {
 	if n.container == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), faultTimeout)
-	defer cancel()
 	// Do not use Terminate, because it first waits for a paused server to exit.
-	err := withEngineSlot(ctx, func() error {
+	err := withEngineSlot(context.Background(), func(ctx context.Context) error {
 		_, err := n.engine().ContainerRemove(ctx, n.container.ID,
 			client.ContainerRemoveOptions{RemoveVolumes: true, Force: true})
 		return err
