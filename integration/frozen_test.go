@@ -19,18 +19,12 @@ import (
 func TestLocksWorkWithAFrozenMinority(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
-	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-	contested := f.startContest(a, "k")
-	each(f, 2, f.Nodes, (*Node).Pause)
-	if contested.contenderWins(f, b, 2*ttl) {
-		t.Error("the contender got the lock")
-	}
-	f.wantHeld(contested.first)
-	f.wantFastLocks(a, 50)
-	each(f, 2, f.Nodes, (*Node).Unpause)
-	f.unlock(contested.first)
-	f.waitKeyGone(2*ttl, "k")
-	f.waitKeyGone(2*ttl, "unrelated 49")
+	l, _, lockTTL := f.surviveOutage(minorityOutage{ttl: ttl, otherLocks: 50,
+		begin: func(Proxies) { each(f, 2, f.Nodes, (*Node).Pause) },
+		end:   func(Proxies) { each(f, 2, f.Nodes, (*Node).Unpause) }})
+	f.must(f.retryWhileLate(func() error { return l.Unlock(t.Context()) }))
+	f.waitKeyGone(2*lockTTL, "k")
+	f.waitKeyGone(2*lockTTL, "unrelated 49")
 }
 
 func TestAFrozenMajorityEndsTheLockInTime(t *testing.T) {

@@ -52,22 +52,13 @@ func TestLockSurvivesAPartitionFromAMinority(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, 5)
-			// Each call needs all three remaining nodes, so one late reply would fail the test.
-			cfg := redlock.Config{TTL: 3 * ttl}
-			b := f.admittedClient(cfg)
-			a, proxies := f.isolatedClient(cfg)
-			contested := f.startContest(a, "k")
-			each(f, 2, proxies, cut)
-			if contested.contenderWins(f, b, cfg.TTL+ttl) {
-				t.Error("the contender got the lock")
-			}
-			f.wantHeld(contested.first)
-			f.wantFastLocks(a, 20) // as fast as the three healthy nodes
-			each(f, 2, proxies, (*Proxy).Heal)
-			f.must(contested.first.Extend(t.Context()))
-			f.waitOnAllNodes(b, "k") // the keys are repaired
-			f.unlock(contested.first)
-			f.waitKeyGone(2*cfg.TTL, "k")
+			l, contender, lockTTL := f.surviveOutage(minorityOutage{ttl: 3 * ttl, otherLocks: 20,
+				begin: func(holder Proxies) { each(f, 2, holder, cut) },
+				end:   func(holder Proxies) { each(f, 2, holder, (*Proxy).Heal) }})
+			f.must(f.retryWhileLate(func() error { return l.Extend(t.Context()) }))
+			f.waitOnAllNodes(contender, "k") // the keys are repaired
+			f.must(f.retryWhileLate(func() error { return l.Unlock(t.Context()) }))
+			f.waitKeyGone(2*lockTTL, "k")
 		})
 	}
 }
