@@ -23,6 +23,10 @@ import (
 // ttl is the default TTL in these tests. A node may take a quarter of it to answer.
 const ttl = 3 * time.Second
 
+// settleTimeout limits a wait for nodes that have no fault. A busy machine can make all their
+// answers late for more than 20 s.
+const settleTimeout = 2 * time.Minute
+
 // A fixture has the nodes of one test, and creates clients for them.
 type fixture struct {
 	*testing.T
@@ -72,7 +76,7 @@ func (f *fixture) admittedClient(cfg redlock.Config) *redlock.Client {
 // started many containers.
 func (f *fixture) admit(c *redlock.Client) {
 	f.Helper()
-	f.waitFor(20*time.Second, "all nodes are admitted",
+	f.waitFor(settleTimeout, "all nodes are admitted",
 		func() bool { return c.Admit(f.Context()) == nil })
 }
 
@@ -271,7 +275,7 @@ func (f *fixture) owners(name string) []string {
 // the key with the next renewal, and a node that was frozen may have an old key.
 func (f *fixture) waitOnAllNodes(c *redlock.Client, name string) {
 	f.Helper()
-	f.waitFor(20*time.Second, fmt.Sprintf("all nodes have %q", name), func() bool {
+	f.waitFor(settleTimeout, fmt.Sprintf("all nodes have %q", name), func() bool {
 		status, err := c.Inspect(f.Context(), name)
 		if err != nil || status.Votes < status.Nodes {
 			return false
@@ -286,7 +290,7 @@ func (f *fixture) waitOnAllNodes(c *redlock.Client, name string) {
 // waitAllVoting waits until all nodes answer c and vote.
 func (f *fixture) waitAllVoting(c *redlock.Client) {
 	f.Helper()
-	f.waitFor(20*time.Second, "all nodes answer, and vote", func() bool {
+	f.waitFor(settleTimeout, "all nodes answer, and vote", func() bool {
 		return !slices.ContainsFunc(c.Nodes(f.Context()),
 			func(n redlock.NodeStatus) bool { return n.Err != nil })
 	})
@@ -336,7 +340,7 @@ type contest struct {
 // may fail. It tries again if a busy machine delays the first connections.
 func (f *fixture) startContest(c *redlock.Client, name string) *contest {
 	f.Helper()
-	contested := &contest{first: f.lockWithin(20*time.Second, c, name)}
+	contested := &contest{first: f.lockWithin(settleTimeout, c, name)}
 	f.waitOnAllNodes(c, name)
 	return contested
 }
