@@ -23,6 +23,9 @@ import (
 // therefore recorded as intervals. Suppose that a second client's call returns with the lock, and
 // the first client then starts a check that still succeeds. No order explains that, so both held
 // the lock.
+//
+// An end's interval begins with the Call of the last successful check, and not with its Return. A
+// client can stall between the check and reading the clock, and its lock can expire meanwhile.
 
 // The kinds of entry.
 const (
@@ -30,6 +33,7 @@ const (
 	kindHeld     = "held"    // a check or an extend found the lock held
 	kindEnded    = "end"     // an unlock, or the first check that found the lock gone
 	kindFailed   = "fail"    // a call that returned no lock, which says nothing about the holder
+	kindSynced   = "synced"  // no operation: the client has read the nodes' clocks on request
 )
 
 // An entry is one operation of a history. Times come from the machine's monotonic clock, which all
@@ -125,7 +129,8 @@ func (h *history) operations() (operations []porcupine.Operation) {
 		if e.Kind == "" {
 			continue
 		}
-		e.Kind, e.Call, e.Return = kindEnded, e.Return, end+1
+		e.Kind = kindEnded
+		e.Return = end + 1
 		operations = append(operations,
 			porcupine.Operation{ClientId: e.Client, Input: e, Call: e.Call, Return: e.Return})
 	}
@@ -160,9 +165,8 @@ type tally struct {
 
 func (h *history) tally() (t tally) {
 	t.operations, t.faults = len(h.entries), len(h.faults)
-	lastHolder := map[string]int{} // by lock name
-	for _, e := range slices.SortedFunc(slices.Values(h.entries),
-		func(a, b entry) int { return cmp.Compare(a.Call, b.Call) }) {
+	var acquired []entry
+	for _, e := range h.entries {
 		switch e.Kind {
 		case kindFailed:
 			t.attempts++
@@ -175,11 +179,16 @@ func (h *history) tally() (t tally) {
 			}
 		case kindAcquired:
 			t.attempts++
-			if last, ok := lastHolder[e.Name]; ok && last != e.Client {
-				t.handoffs++
-			}
-			lastHolder[e.Name] = e.Client
+			acquired = append(acquired, e)
 		}
+	}
+	slices.SortFunc(acquired, func(a, b entry) int { return cmp.Compare(a.Call, b.Call) })
+	lastHolder := map[string]int{} // by lock name
+	for _, e := range acquired {
+		if last, ok := lastHolder[e.Name]; ok && last != e.Client {
+			t.handoffs++
+		}
+		lastHolder[e.Name] = e.Client
 	}
 	return t
 }
@@ -188,6 +197,17 @@ func (t tally) String() string {
 	return fmt.Sprintf("%d operations, %d of %d attempts contended, %d hand-offs,"+
 		" %d direct unlocks, %d faults",
 		t.operations, t.contended, t.attempts, t.handoffs, t.direct, t.faults)
+}
+
+// mostlyFailed reports whether at least half of the attempts failed without finding the lock held.
+func (h *history) mostlyFailed() bool {
+	failed := 0
+	for _, e := range h.entries {
+		if e.Kind == kindFailed && !e.Contended {
+			failed++
+		}
+	}
+	return 2*failed >= h.tally().attempts
 }
 
 // lastError returns the last error of an attempt that was not contended, or "".
@@ -239,6 +259,8 @@ func TestTheCheckerClassifiesHistories(t *testing.T) {
 			"0 acquire 5 0-9", "0 end 5 10-11", "1 acquire 5 12-13", "1 end 5 14-15"), false},
 		"a killed holder, and the next": {parseHistory(
 			"0 acquire 1 0-9", "0 held 1 10-11", "1 acquire 2 12-13", "1 end 2 14-15"), true},
+		"a killed holder that stalled after its check": {parseHistory(
+			"0 acquire 1 0-9", "0 held 1 10-30", "1 acquire 2 12-13", "1 end 2 14-15"), true},
 		"a killed holder, seen after the next": {parseHistory(
 			"0 acquire 1 0-9", "1 acquire 2 12-13", "1 end 2 14-15", "0 held 1 20-21"), false},
 	} {

@@ -23,9 +23,12 @@ import (
 
 // This file records histories while it injects random faults.
 
-// historyTTL sets the pace of the workers and of the faults. A node may take a quarter of it to
-// answer. If it is much shorter, the workers on a busy machine only time out and connect again.
-const historyTTL = 2 * time.Second
+// The TTL sets the pace of the workers and of the faults, and a node may take a quarter of it to
+// answer. It starts at historyTTL, and doubles up to maxHistoryTTL if the machine is overloaded.
+const (
+	historyTTL    = 2 * time.Second
+	maxHistoryTTL = 8 * historyTTL
+)
 
 // progressTimeout limits the wait for events while no fault is in effect.
 const progressTimeout = 2 * time.Minute
@@ -50,6 +53,8 @@ type historyRunner struct {
 	proxies []Proxies // by process
 	faults  []faultType
 	random  *rand.Rand
+	ttl     time.Duration // of the running workers
+	offset  time.Duration // of the last node's clock
 	history history
 	names   []string
 	group   *replicaproc.Group[entry] // all workers of this history
@@ -66,7 +71,7 @@ func (r *historyRunner) spawn(i int) {
 		numbers = append(numbers, i*clientsEach+j)
 	}
 	text, err := json.Marshal(workerConfig{Addrs: r.proxies[i].Addrs(), Names: r.names,
-		Clients: numbers, Seed: r.random.Uint64(), TTL: historyTTL})
+		Clients: numbers, Seed: r.random.Uint64(), TTL: r.ttl})
 	r.must(err)
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), workerVariable+"="+string(text))
@@ -99,9 +104,10 @@ var faultTypes = []faultType{
 	{"a process loses requests to two nodes", onWorkerProxies(2, (*Proxy).LoseRequests),
 		healWorkerProxies},
 	{"a process has a slow network",
-		onWorkerProxies(5, func(p *Proxy) error {
-			return p.Slow(150*time.Millisecond, 100*time.Millisecond)
-		}), healWorkerProxies},
+		func(r *historyRunner, node, process int) error {
+			slow := func(p *Proxy) error { return p.Slow(r.ttl*3/40, r.ttl/20) }
+			return onConsecutive(r.proxies[process], node, 5, slow)
+		}, healWorkerProxies},
 	{"a process loses all connections", func(r *historyRunner, _, process int) error {
 		var errs []error
 		for _, p := range r.proxies[process] {
@@ -125,13 +131,49 @@ var faultTypes = []faultType{
 
 // clockFaults need five nodes, because a step on a majority is outside the guarantees
 // (docs/guarantees.md).
+//
+// A node issues no token that is more than 30 minutes behind its clock. A longer step would thus
+// put the tokens ahead of the other clocks, and they could fall when three nodes start empty.
 var clockFaults = []faultType{
-	{"the last node's clock stepped an hour ahead, then corrected",
-		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(time.Hour) },
-		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(-time.Hour) }},
+	{"the last node's clock stepped ten minutes ahead, then corrected",
+		func(r *historyRunner, _, _ int) error { return r.setLastClock(10 * time.Minute) },
+		func(r *historyRunner, _, _ int) error { return r.setLastClock(0) }},
 	{"the last node's clock stepped back by more than a TTL, then corrected",
-		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(-3 * time.Second) },
-		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(3 * time.Second) }},
+		func(r *historyRunner, _, _ int) error { return r.setLastClock(-r.ttl * 3 / 2) },
+		func(r *historyRunner, _, _ int) error { return r.setLastClock(0) }},
+}
+
+// setLastClock steps the last node's clock to an offset, after all clients have read that clock. A
+// client that has not read it since the previous step cannot notice this one, and may become a
+// second holder (docs/guarantees.md). A busy machine can keep a client from the node for that long.
+func (r *historyRunner) setLastClock(offset time.Duration) error {
+	r.Helper()
+	isSynced := func(e entry) bool { return e.Kind == kindSynced }
+	for {
+		want := len(r.group.Events(isSynced)) + processes*clientsEach
+		for _, w := range r.workers {
+			_, err := fmt.Fprintln(w.Input)
+			r.must(err)
+		}
+		ttl := r.ttl
+		synced := func() bool { return r.ttl != ttl || len(r.group.Events(isSynced)) == want }
+		if !r.waitForWorkers(synced) {
+			return errors.New("not all clients have read the last node's clock")
+		}
+		if r.ttl == ttl { // otherwise the workers are new, and have not been asked
+			return r.stepLastClock(offset)
+		}
+	}
+}
+
+// stepLastClock steps the last node's clock to an offset at once.
+func (r *historyRunner) stepLastClock(offset time.Duration) error {
+	step := offset - r.offset
+	if step == 0 {
+		return nil
+	}
+	r.offset = offset
+	return r.Nodes[len(r.Nodes)-1].StepClock(step)
 }
 
 // onConsecutive calls do for at most count consecutive items, starting at first.
@@ -172,13 +214,13 @@ func (r *historyRunner) inject(ft faultType) {
 	f := fault{name: fmt.Sprintf("%s (node %d, process %d)", ft.name, node, process),
 		begin: monotonic.Now()}
 	r.must(ft.begin(r, node, process))
-	r.pause(historyTTL/4, 2*historyTTL)
+	r.pause(r.ttl/4, 2*r.ttl)
 	if ft.end != nil {
 		r.must(ft.end(r, node, process))
 	}
 	f.end = monotonic.Now()
 	r.history.faults = append(r.history.faults, f)
-	r.pause(historyTTL/4, historyTTL)
+	r.pause(r.ttl/4, r.ttl)
 }
 
 // pause lets the workers run for a random time.
@@ -196,8 +238,8 @@ func (r *historyRunner) injectAll() (meaningful bool) {
 			r.inject(r.faults[i])
 		}
 		share := float64(len(r.history.faults)) / float64(len(r.faults))
-		reached := r.eventually(progressTimeout, func() bool {
-			r.history.entries = r.group.Events(nil)
+		reached := r.waitForWorkers(func() bool {
+			r.history.entries = r.group.Events(isOperation)
 			return r.history.tally().hasShare(share)
 		})
 		if !reached {
@@ -205,6 +247,58 @@ func (r *historyRunner) injectAll() (meaningful bool) {
 		}
 	}
 	return true
+}
+
+// isOperation reports whether an entry belongs in the history.
+func isOperation(e entry) bool { return e.Kind != kindSynced }
+
+// waitForWorkers reports whether cond returns true within progressTimeout. All nodes must be
+// reachable. If the machine is overloaded, it slows the workers down, and the time starts again.
+//
+// Waiting alone does not end an overload. Once requests time out, the probes and new connections of
+// all clients keep the proxies so busy that the next requests time out too.
+func (r *historyRunner) waitForWorkers(cond func() bool) bool {
+	r.Helper()
+	deadline := time.Now().Add(progressTimeout)
+	for time.Now().Before(deadline) {
+		before := len(r.group.Events(isOperation))
+		if r.eventually(5*r.ttl, cond) {
+			return true
+		}
+		recent := history{entries: r.group.Events(isOperation)[before:]}
+		if r.ttl < maxHistoryTTL && recent.mostlyFailed() && r.isOverloaded() {
+			r.slowDown()
+			deadline = time.Now().Add(progressTimeout)
+		}
+	}
+	return false
+}
+
+// isOverloaded reports whether a PING through a worker's proxies misses the workers' NodeTimeout.
+// It uses plain go-redis, so that a lock client that is stuck does not pass for a busy machine.
+func (r *historyRunner) isOverloaded() bool {
+	for i, n := range r.Nodes {
+		start := time.Now()
+		_, _ = n.send(r.Context(), r.proxies[i%processes][i].Addr(), "PING") // only the time counts
+		if time.Since(start) > r.ttl/4 {
+			return true
+		}
+	}
+	return false
+}
+
+// slowDown replaces the workers by ones with twice the TTL. Their events continue the history.
+func (r *historyRunner) slowDown() {
+	r.Helper()
+	r.ttl *= 2
+	r.Logf("the machine is overloaded; continuing with a TTL of %v", r.ttl)
+	r.group.Kill()
+	r.must(r.stepLastClock(0)) // new clients would trust a wrong clock
+	for i := range processes {
+		// A proxy would otherwise work off the dead worker's dials before it accepts a new one.
+		each(r.fixture, len(r.Nodes), r.proxies[i], (*Proxy).Drop)
+		r.spawn(i)
+	}
 }
 
 // record produces one history, and reports whether it became meaningful. The events of stopping
@@ -225,7 +319,7 @@ func (r *historyRunner) record(number int) (h *history, meaningful bool) {
 	stopping.Wait()
 	r.group.Kill()
 	r.must(r.group.Err())
-	r.history.entries = r.group.Events(nil)
+	r.history.entries = r.group.Events(isOperation)
 	return &r.history, meaningful
 }
 
@@ -253,8 +347,10 @@ func checkHistories(f *fixture, count uint64, faults []faultType) (sum tally) {
 	t := f.T
 	seed := uintFromEnv(t, "QUORUMLOCK_SEED", long.Size(rand.Uint64()>>1, 1))
 	t.Logf("QUORUMLOCK_SEED=%d", seed)
-	r := &historyRunner{fixture: f, faults: faults, random: rand.New(rand.NewPCG(seed, 0))}
-	r.admittedClient(redlock.Config{TTL: historyTTL})
+	r := &historyRunner{fixture: f, faults: faults, ttl: historyTTL,
+		random: rand.New(rand.NewPCG(seed, 0))}
+	admitter := r.admittedClient(redlock.Config{TTL: historyTTL})
+	r.must(admitter.Close()) // its probes would compete with the proxies in this process
 	for range processes {
 		proxies, err := r.NewProxies()
 		r.must(err)

@@ -1,11 +1,11 @@
 package integration
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log"
 	"log/slog"
 	"math/rand/v2"
@@ -34,42 +34,57 @@ type workerConfig struct {
 
 const workerVariable = "QUORUMLOCK_HISTORY_WORKER"
 
-// runWorker is the worker's main function. It returns when standard input is closed, so a worker
-// never outlives the test.
+// runWorker is the worker's main function. For each line of standard input, all clients read the
+// nodes' clocks. It returns when that input is closed, so a worker never outlives the test.
 func runWorker(text string) {
 	var cfg workerConfig
 	if err := json.Unmarshal([]byte(text), &cfg); err != nil {
 		log.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
+	requests := make(chan struct{}, 1) // the test waits for each answer
 	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin)
+		for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+			requests <- struct{}{}
+		}
 		cancel()
+		close(requests)
 	}()
 	write := func(e entry) {
 		if err := json.NewEncoder(os.Stdout).Encode(e); err != nil { // one write, so lines do not mix
 			log.Fatal(err)
 		}
 	}
-	var clients sync.WaitGroup
+	var clients []*recordingClient
+	var running sync.WaitGroup
 	for _, number := range cfg.Clients {
 		c := &recordingClient{number: number, names: cfg.Names, write: write, ttl: cfg.TTL,
 			random: rand.New(rand.NewPCG(cfg.Seed, uint64(number)))}
 		client, err := redlock.New(redlock.Config{Addrs: cfg.Addrs, TTL: cfg.TTL,
-			Observer: observeDirect(&c.direct),
+			ConnectTimeout: cfg.TTL * 5 / 2, Observer: observeDirect(&c.direct),
 			Identity: fmt.Sprint("client ", number), Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			log.Fatal(err)
 		}
 		c.client = client
-		clients.Go(func() {
+		clients = append(clients, c)
+		// Connect one client at a time. Until a node has answered, each call and probe dials again,
+		// and on a busy machine the proxies could not keep up with all clients.
+		c.reachAllNodes(ctx)
+		running.Go(func() {
 			for ctx.Err() == nil {
 				c.step(ctx)
 			}
 			client.Close()
 		})
 	}
-	clients.Wait()
+	for range requests {
+		for _, c := range clients {
+			c.reachAllNodes(ctx)
+			write(entry{Client: c.number, Kind: kindSynced})
+		}
+	}
+	running.Wait()
 }
 
 // A recordingClient records when it believes that it holds a lock.
@@ -81,6 +96,27 @@ type recordingClient struct {
 	random *rand.Rand
 	write  func(entry)
 	direct atomic.Bool // see observeDirect
+}
+
+// reachAllNodes blocks until each node has answered once, or ctx ends. An answer includes the
+// node's time.
+func (c *recordingClient) reachAllNodes(ctx context.Context) {
+	answered := map[string]bool{}
+	for ctx.Err() == nil {
+		status, _ := c.client.Inspect(ctx, c.names[0]) // PerNode has the errors
+		for _, n := range status.PerNode {
+			if n.Err == nil {
+				answered[n.Node] = true
+			}
+		}
+		if len(answered) == status.Nodes {
+			return
+		}
+		select { // not idle, because c.random belongs to the goroutine that calls step
+		case <-time.After(c.ttl / 8):
+		case <-ctx.Done():
+		}
+	}
 }
 
 // step tries to get a lock, and on success holds it for a while.
@@ -129,30 +165,36 @@ func (c *recordingClient) hold(ctx context.Context, l *redlock.Lock, last entry)
 		checks = 40
 	}
 	for ; ; checks-- {
-		e := entry{Client: c.number, Kind: kindHeld, Name: last.Name, Token: last.Token,
-			Call: monotonic.Now()}
-		isHeld := l.Remaining() > 0
-		if isHeld && c.random.IntN(6) == 0 && l.Extend(ctx) != nil {
-			isHeld = l.Remaining() > 0
+		if l.Remaining() > 0 && c.random.IntN(6) == 0 {
+			extend := func() bool { return l.Extend(ctx) == nil }
+			c.check(&last, extend)
 		}
-		e.Return = monotonic.Now()
+		isHeld := c.check(&last, func() bool { return l.Remaining() > 0 })
 		if isHeld && checks > 0 {
-			c.write(e)
-			last = e
 			c.idle(ctx, c.ttl/15)
 			continue
 		}
 		if isHeld {
-			c.write(e)
-			last = e
 			_ = l.Unlock(ctx)
 		}
-		e.Kind, e.Call, e.Return = kindEnded, last.Return, monotonic.Now()
-		e.Direct = c.direct.Swap(false)
-		c.write(e)
+		c.write(entry{Client: c.number, Kind: kindEnded, Name: last.Name, Token: last.Token,
+			Direct: c.direct.Swap(false), Call: last.Call, Return: monotonic.Now()})
 		_ = l.Unlock(ctx)
 		return
 	}
+}
+
+// check returns the result of isHeld. It records a success, which becomes the hold's last entry.
+func (c *recordingClient) check(last *entry, isHeld func() bool) bool {
+	e := entry{Client: c.number, Kind: kindHeld, Name: last.Name, Token: last.Token,
+		Call: monotonic.Now()}
+	if !isHeld() {
+		return false
+	}
+	e.Return = monotonic.Now()
+	c.write(e)
+	*last = e
+	return true
 }
 
 // idle waits for a random time. It stands for work under the lock, or the pause between two
