@@ -50,7 +50,7 @@ jobs:
         run: command -v promtool || sudo apt-get install -y --no-install-recommends promtool
       - run: .ci/nightly ${{ matrix.part }}
         env:
-          SCALE: 10 # multiplies the seeds of the simulations
+          SCALE: 20 # multiplies the seeds of the simulations
       - name: Keep the logs, traces and screenshots of a failure
         if: failure()
         uses: actions/upload-artifact@v4

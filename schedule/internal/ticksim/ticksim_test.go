@@ -76,7 +76,8 @@ func (sc *scenario) describe() string {
 //
 //   - QUORUMLOCK_TICK_SEEDS is the number of seeds.
 //   - QUORUMLOCK_TICK_SEED is the only seed or, with QUORUMLOCK_TICK_SEEDS, the first.
-//   - QUORUMLOCK_TICK_DAYS=1 simulates whole days.
+//   - QUORUMLOCK_TICK_DAYS=1 simulates a whole day for each seed. Even and odd seeds have different
+//     clock changes.
 //
 // For many seeds, it is fastest to start one process per core, each with GOMAXPROCS=1.
 func TestTicks(t *testing.T) {
@@ -84,11 +85,14 @@ func TestTicks(t *testing.T) {
 	first, seeds := seedsOf(t, 10)
 	var scenarios []*scenario
 	for i := range seeds {
+		seed := first + i
+		if wholeDays() {
+			scenarios = append(scenarios, newScenario(seed, noonsBeforeClockChange[seed%2]))
+			continue
+		}
 		for _, noon := range noonsBeforeClockChange[:long.Size(2, 1)] {
-			sc := newScenario(first+i, noon)
-			if !wholeDays() {
-				sc.shorten()
-			}
+			sc := newScenario(seed, noon)
+			sc.shorten()
 			scenarios = append(scenarios, sc)
 		}
 	}
