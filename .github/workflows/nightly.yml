@@ -52,7 +52,7 @@ jobs:
         env:
           SCALE: 20 # multiplies the seeds of the simulations
       - name: Keep the logs, traces and screenshots of a failure
-        if: failure()
+        if: failure() || cancelled()
         uses: actions/upload-artifact@v4
         with:
           name: nightly-${{ matrix.part }}
