@@ -66,10 +66,7 @@ func (m *Mutant) tryAlone(ctx context.Context, root string) (Result, string) {
 	if err != nil {
 		return Broken, err.Error()
 	}
-	// Most of the time goes into compiling, which is much faster without optimization and debug
-	// information.
-	const fast = "-gcflags=github.com/quorumlock/...=-N -l -dwarf=false"
-	args := append([]string{"test", "-vet=off", fast, "-overlay", overlay, "."}, m.testFlags()...)
+	args := append([]string{"test", "-vet=off", "-overlay", overlay, "."}, m.testFlags()...)
 	output, passed := run(ctx, m.dir(root), m.Env, "go", args...)
 	return classify(output, passed), output
 }
