@@ -108,7 +108,7 @@ func TestEachAllowanceIsNeeded(t *testing.T) {
 			checkTrial(t, a.seed, trial)
 			needed = trial.used[a]
 		}
-		if !needed {
+		if !needed && !t.Failed() {
 			t.Fatalf("%s: seed %d does not need %q: find another seed, or delete the allowance",
 				a.fault, a.seed, a.sentence)
 		}
