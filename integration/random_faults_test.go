@@ -307,6 +307,7 @@ func (r *historyRunner) record(number int) (h *history, meaningful bool) {
 	r.Helper()
 	r.history, r.group = history{}, new(replicaproc.Group[entry])
 	defer r.group.Kill()
+	r.ttl = max(historyTTL, r.ttl/2) // an overload may have passed
 	r.names = []string{fmt.Sprintf("h%d/a", number), fmt.Sprintf("h%d/b", number)}
 	for i := range processes {
 		r.spawn(i)
