@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -164,60 +163,6 @@ func (f *fixture) wantNodeErrors(
 		f.Fatalf("fewer than %d nodes report %q: %v", minNodes, text, round)
 	}
 	return round
-}
-
-// wantFastLocks takes and releases count locks. It fails the test if the client seems to have
-// waited for unresponsive nodes, which takes nodeTimeout each time.
-func (f *fixture) wantFastLocks(c *redlock.Client, count int, nodeTimeout time.Duration) {
-	f.Helper()
-	slow := 0
-	timeCall := func(call func() error) {
-		start := time.Now()
-		f.must(f.retryWhileLate(call))
-		if time.Since(start) >= nodeTimeout {
-			slow++
-		}
-	}
-	for i := range count {
-		var l *redlock.Lock
-		timeCall(func() (err error) {
-			l, err = c.TryLock(f.Context(), fmt.Sprint("unrelated ", i))
-			return err
-		})
-		timeCall(func() error { return l.Unlock(f.Context()) })
-	}
-	// A busy machine delays a few calls.
-	if allowed := count / 6; slow > allowed {
-		f.Errorf("%d of %d calls took %v or more, want at most %d: the client waits for"+
-			" unresponsive nodes", slow, 2*count, nodeTimeout, allowed)
-	}
-}
-
-// retryWhileLate repeats call while it lacks only the votes of late nodes, and returns its last
-// error. Beside a failed minority, a call needs all other nodes, so one late reply fails it.
-func (f *fixture) retryWhileLate(call func() error) (err error) {
-	f.eventually(time.Minute, func() bool {
-		err = call()
-		round, ok := errors.AsType[*redlock.RoundError](err)
-		isLate := ok && errors.Is(err, redlock.ErrNoQuorum) &&
-			round.Votes+len(lateNodes(err)) >= round.Quorum
-		return !isLate
-	})
-	return err
-}
-
-// lateNodes returns the addresses of the nodes that, according to err, did not answer in time.
-func lateNodes(err error) (addrs []string) {
-	round, ok := errors.AsType[*redlock.RoundError](err)
-	if !ok {
-		return nil
-	}
-	for _, e := range round.Errs {
-		if quorum.NoAnswerInTime(e.Err) {
-			addrs = append(addrs, e.Node)
-		}
-	}
-	return addrs
 }
 
 func (f *fixture) unlock(l *redlock.Lock) {

@@ -19,12 +19,12 @@ import (
 func TestLocksWorkWithAFrozenMinority(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
-	l, _, lockTTL := f.surviveOutage(minorityOutage{ttl: ttl, otherLocks: 50,
+	try := f.surviveOutage(minorityOutage{ttl: ttl, otherLocks: 50,
 		begin: func(Proxies) { each(f, 2, f.Nodes, (*Node).Pause) },
 		end:   func(Proxies) { each(f, 2, f.Nodes, (*Node).Unpause) }})
-	f.must(f.retryWhileLate(func() error { return l.Unlock(t.Context()) }))
-	f.waitKeyGone(2*lockTTL, "k")
-	f.waitKeyGone(2*lockTTL, "unrelated 49")
+	try.retryWhileLate(try.lock.Unlock)
+	f.waitKeyGone(2*try.cfg.TTL, "k")
+	f.waitKeyGone(2*try.cfg.TTL, "unrelated 49")
 }
 
 func TestAFrozenMajorityEndsTheLockInTime(t *testing.T) {

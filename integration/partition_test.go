@@ -52,13 +52,13 @@ func TestLockSurvivesAPartitionFromAMinority(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, 5)
-			l, contender, lockTTL := f.surviveOutage(minorityOutage{ttl: 3 * ttl, otherLocks: 20,
+			try := f.surviveOutage(minorityOutage{ttl: 3 * ttl, otherLocks: 20,
 				begin: func(holder Proxies) { each(f, 2, holder, cut) },
 				end:   func(holder Proxies) { each(f, 2, holder, (*Proxy).Heal) }})
-			f.must(f.retryWhileLate(func() error { return l.Extend(t.Context()) }))
-			f.waitOnAllNodes(contender, "k") // the keys are repaired
-			f.must(f.retryWhileLate(func() error { return l.Unlock(t.Context()) }))
-			f.waitKeyGone(2*lockTTL, "k")
+			try.retryWhileLate(try.lock.Extend)
+			f.waitOnAllNodes(try.contender, "k") // the keys are repaired
+			try.retryWhileLate(try.lock.Unlock)
+			f.waitKeyGone(2*try.cfg.TTL, "k")
 		})
 	}
 }
