@@ -211,6 +211,18 @@ func (a *audit) stopsAfter(at time.Duration) bool {
 	})
 }
 
+// stopsBeforeReport reports whether the job has a stop time, and each replica that fires a regular
+// tick after the start of an open tick stops before it has had the time for a report. Their
+// successors lack the job, because gocron removes a job that has no tick left.
+func (a *audit) stopsBeforeReport(open period) bool {
+	canReport := func(t timer) bool {
+		return t.isOnSchedule() && t.isUp(t.due, max(t.due, open.end+reportDelay))
+	}
+	return a.job.StopAt != 0 && !slices.ContainsFunc(a.ticks, func(later *tick) bool {
+		return later.due() > open.start && slices.ContainsFunc(later.fired(), canReport)
+	})
+}
+
 // scheduleChanges returns the actions that end the job's schedule after the given time. An Update
 // or a reload does so only after an edit, because it restores the first times.
 func (a *audit) scheduleChanges(after time.Duration) []verb {
