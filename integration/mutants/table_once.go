@@ -135,7 +135,7 @@ var onceMutants = []Mutant{
 		Old:     "late >= 0 && hasCommit",
 		New:     "late >= 0 || hasCommit",
 		Package: "./schedule/internal/once",
-		Run:     "^TestFailoverThatLosesNewCheckpointsLosesNoTick$",
+		Run:     "^TestFailoverThatLosesNewCheckpointsJustBeforeATickLosesNoTick$",
 	},
 	{
 		Name:    "an owed tick is dropped by a rollback",

@@ -48,6 +48,21 @@ func TestFailoverThatLosesNewCheckpointsLosesNoTick(t *testing.T) {
 	})
 }
 
+// The replicas notice this loss only when the ticks are already due.
+func TestFailoverThatLosesNewCheckpointsJustBeforeATickLosesNoTick(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.start(2)
+		until(0.5)
+		s.define(s.rows, "remind", gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(minute(2))), nil)
+		s.putRow(every(2))
+		until(1.9999)
+		s.store.Store(checkpointtest.New())
+		until(4.5)
+		s.wantCommits("remind", 2)
+		s.wantPeriods("bill", []period{{0.5, 2}, {2, 4}})
+	})
+}
+
 func TestCommitOfAnotherServiceIsNoSuccess(t *testing.T) {
 	inBubble(t, func(s *service) {
 		s.define(s.added, "bill", every(1), nil)
