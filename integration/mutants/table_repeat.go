@@ -39,13 +39,13 @@ var repeatMutants = []Mutant{
 		Run:     "^TestEmptyRestarts$",
 	},
 	{
-		Name:    "a new replica forgets its repeat in an empty restart",
-		Rule:    "a run that the loss of its lock cancels is repeated",
+		Name:    "a new replica forgets an interrupted run in an empty restart",
+		Rule:    "a run that a replica has seen unfinished is repeated after a loss of data",
 		File:    "schedule/internal/recovery/dataloss.go",
 		Old:     "j.starts.of(t.ID()).attempt > 0",
 		New:     "false",
-		Package: "./schedule/internal/ticksim",
-		Run:     "^TestEmptyRestarts$",
+		Package: "./schedule/internal/wrapper",
+		Run:     "^TestANewReplicaRemembersAnInterruptedRunInAnEmptyRestart$",
 	},
 	{
 		Name:    "a canceled tick is caught up after a loss of data",

@@ -43,6 +43,25 @@ func TestEmptyRestartsDoNotResetTheNumberOfStarts(t *testing.T) {
 	})
 }
 
+// The new replica has only seen the interrupted run on the nodes, and has not yet repeated it.
+func TestANewReplicaRemembersAnInterruptedRunInAnEmptyRestart(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		a := f.program("a")
+		a.addTask(gocron.NewTask(a.work), schedule.RepeatUnfinished(true))
+		f.UntilMinute(5.9)
+		a.Stop()
+		f.UntilMinute(7)
+		b := f.program("b")
+		b.addTask(gocron.NewTask(b.work), schedule.RepeatUnfinished(true))
+		time.Sleep(3 * time.Second)
+		f.WantRunsAfter(0, 5*time.Minute)
+		fleettest.RestartEmpty(f.Nodes, time.Second)
+		f.UntilMinute(10)
+		f.WantRunsAfter(0, 5*time.Minute, 5*time.Minute)
+		f.wantFate(schedule.FateSucceeded, "")
+	})
+}
+
 func TestAJobThatCannotRepeatRefusesOnlyItsOwnOption(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		repeat := schedule.RepeatUnfinished(true)
