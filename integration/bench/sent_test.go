@@ -12,6 +12,9 @@ import (
 // scriptCall matches redis.call and redis.pcall, and the aliases that the scripts use for them.
 var scriptCall = regexp.MustCompile(`\b(?:p?call|try)\(\s*['"](\w+)['"]`)
 
+// computeOnly lists the fragments of scripts that call no command.
+var computeOnly = []string{"pruned.lua", "brief.lua"}
+
 // A node counts calls from scripts and from clients together, so a command that both use would be
 // miscounted. INFO in admit.lua is harmless: admission happens on first contact or after a fault,
 // and not while commands are counted.
@@ -27,7 +30,7 @@ func TestScriptsDoNotCallClientCommands(t *testing.T) {
 			t.Fatal(err)
 		}
 		found := scriptCall.FindAllStringSubmatch(string(text), -1)
-		if len(found) == 0 && filepath.Base(file) != "pruned.lua" { // which only computes
+		if len(found) == 0 && !slices.Contains(computeOnly, filepath.Base(file)) {
 			t.Errorf("%s: found no calls, does it use another alias?", file)
 		}
 		for _, call := range found {
