@@ -171,11 +171,23 @@ func (s *restartSim) check() []string {
 	h := c.logOf(tickID{repeatingJob, s.start.UnixMilli()})
 	s.counts.reason(fmt.Sprintf("%s: %2d starts, finished: %v, reported: %v", s.restarts.name,
 		len(h.runs), h.succeeded(), len(h.reports) > 0))
-	if limit := repeatStarts * s.replicas; len(h.runs) > limit {
-		c.Errorf("got %d starts, want at most %d: %v", len(h.runs), limit, h)
-	}
+	s.checkStarts(h)
 	if want := s.restarts.want; !want.holds(h) {
 		c.Errorf("want that the tick %s: %v", want.what, h)
 	}
 	return c.errs
+}
+
+// checkStarts checks the number of a tick's starts in each process, and in all.
+func (s *restartSim) checkStarts(h *tickLog) {
+	starts := map[*process]int{}
+	for _, r := range h.runs {
+		starts[r.by]++
+		if starts[r.by] > repeatStarts {
+			s.checker.Errorf("one process has more than %d starts: %v", repeatStarts, h)
+		}
+	}
+	if limit := repeatStarts * s.replicas; len(h.runs) > limit && !s.restarts.losesCount {
+		s.checker.Errorf("got %d starts, want at most %d: %v", len(h.runs), limit, h)
+	}
 }

@@ -8,6 +8,10 @@ type restartScene struct {
 	play        func(*restartSim) // begins just before the tick
 	want        tickOutcome       // with RepeatUnfinished
 	reportsLoss bool              // the tick of the job without that option finishes or is reported
+
+	// losesCount means that the nodes and a replica can lose the count of the starts together, again
+	// and again. The guarantees then limit only the starts of each process.
+	losesCount bool
 }
 
 // A tickOutcome is what must have happened to a tick by the end of a scene.
@@ -100,7 +104,7 @@ var restartScenes = []restartScene{
 			s.duringRuns(1, func(*process) { s.restartBriefly() })
 		}},
 	{name: "restarts, kills and deploys during every run", want: endsUnlessForgotten,
-		play: func(s *restartSim) { s.duringRuns(everyRun, s.mixFaults) }},
+		losesCount: true, play: func(s *restartSim) { s.duringRuns(everyRun, s.mixFaults) }},
 	{name: "Pause, and a restart at the tick", want: neverStarts, reportsLoss: true,
 		play: func(s *restartSim) {
 			s.act(opPause)
