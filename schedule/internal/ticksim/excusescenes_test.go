@@ -37,7 +37,8 @@ var excuseScenes = map[*excuse]excuseScene{
 	lateAfterNextRun:    {withLongRuns(), inflateTokenAfterOutage},
 	waitedForStrayLock:  {withTable(), crashWithRunLock},
 	spreadCameBack:      {withTable(), restoreSpread},
-	outlastedLock:       {onLocker(), triggerWhileCutOff},
+	outlastedLock:       {onLocker(90*time.Second, 55*time.Second), triggerWhileCutOff},
+	reportedByBoth:      {onLocker(5*time.Minute, 4*time.Minute), shutDownAfterReport},
 }
 
 // operated returns a scenario of TestOperator with one job. The tick after the start is checked.
@@ -57,8 +58,8 @@ func withTable() scenario {
 }
 
 // onLocker returns a scenario of TestNewSchedulerOperator.
-func onLocker() scenario {
-	sc := operated(90*time.Second, 55*time.Second, atMostOnce)
+func onLocker(every, takes time.Duration) scenario {
+	sc := operated(every, takes, atMostOnce)
 	sc.onLocker = true
 	return sc
 }
@@ -294,4 +295,15 @@ func triggerWhileCutOff(s *scene) {
 	s.startProcess(0)
 	s.sleepUntil(25 * time.Second)
 	s.act(opTrigger)
+}
+
+// Another replica reports a run whose replica is cut off. The task goes on until a deploy
+// interrupts it, and its own replica then reports it too.
+func shutDownAfterReport(s *scene) {
+	p := s.startProcess(0)
+	s.sleepUntil(5*time.Minute + 10*time.Second)
+	p.disconnect("cut off", 70*time.Second)
+	s.startProcess(0)
+	s.sleepUntil(7 * time.Minute)
+	p.redeploy()
 }

@@ -84,6 +84,16 @@ func (c *checker) checkInterruptions() {
 	}
 }
 
+// wasReportedByBoth reports whether a run has exactly two reports: one from a scan after its process
+// was cut off, and one from that process. The task goes on without its lock, and its process does
+// not learn of the scan's report.
+func (h *tickLog) wasReportedByBoth() bool {
+	return len(h.reports) == 2 && !h.scannedAt.IsZero() &&
+		slices.ContainsFunc(h.runs, func(r *attempt) bool {
+			return r.Token == h.ownReport && r.by.wasCutOff(r.committed, h.scannedAt)
+		})
+}
+
 // wasCutOff reports whether the process had a fault between two times, apart from its shutdown.
 func (p *process) wasCutOff(from, to time.Time) bool {
 	p.mu.Lock()

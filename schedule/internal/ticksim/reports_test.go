@@ -42,6 +42,11 @@ func (p *process) onMissed(e schedule.TickEvent) {
 	}
 	for _, h := range logs {
 		h.reports, h.reportedAt, h.reportedBy = append(h.reports, state), time.Now(), p
+		if e.Tick.Token == 0 {
+			h.scannedAt = time.Now()
+		} else {
+			h.ownReport = e.Tick.Token
+		}
 	}
 }
 
@@ -111,6 +116,8 @@ func (c *checker) checkReported(j jobConfig, id tickID) {
 		c.Errorf("%v was reported as missed instead of being caught up: %v", id, h)
 	case dataLost && (len(h.reports) > 1 || h.completed()):
 		c.counts.excuse(wrongReport)
+	case h.wasReportedByBoth():
+		c.counts.excuse(reportedByBoth)
 	case len(h.reports) > 1:
 		c.Errorf("%v was reported twice: %v", id, h)
 	case slices.ContainsFunc(h.runs, func(r *attempt) bool { return r.complete && !r.hadFault() }):

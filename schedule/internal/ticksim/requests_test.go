@@ -175,6 +175,8 @@ func (c *checker) checkRequestReports(id tickID, h *tickLog) {
 			c.failAround(id, log.reportedAt, "was reported as missed after a request")
 		case wrong && c.majorityRestarted(id.time(), log.reportedAt):
 			c.counts.excuse(wrongReport)
+		case log.wasReportedByBoth():
+			c.counts.excuse(reportedByBoth)
 		case wrong:
 			c.failAround(id, log.reportedAt, "was reported twice, or despite a healthy requested run")
 		}
