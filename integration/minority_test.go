@@ -41,7 +41,7 @@ type minorityTry struct {
 func (f *fixture) surviveOutage(outage minorityOutage) *minorityTry {
 	f.Helper()
 	for lockTTL := outage.ttl; ; lockTTL *= 2 {
-		cfg := redlock.Config{TTL: lockTTL, NodeTimeout: lockTTL / 4, RenewEvery: ttl / 3}
+		cfg := redlock.Config{TTL: lockTTL, NodeTimeout: lockTTL / 4, RenewEvery: outage.ttl / 3}
 		try := &minorityTry{fixture: f, cfg: cfg, contender: f.admittedClient(cfg)}
 		try.holder, try.proxies = f.isolatedClient(cfg)
 		contested := f.startContest(try.holder, "k")
