@@ -348,6 +348,11 @@ func checkHistories(f *fixture, count uint64, faults []faultType) (sum tally) {
 	t := f.T
 	seed := uintFromEnv(t, "QUORUMLOCK_SEED", long.Size(rand.Uint64()>>1, 1))
 	t.Logf("QUORUMLOCK_SEED=%d", seed)
+	defer func() {
+		if t.Failed() { // .ci/nightly quotes this line at its end
+			t.Logf("\nrepeat: QUORUMLOCK_SEED=%d .ci/integration-containers -run '^%s$'", seed, t.Name())
+		}
+	}()
 	r := &historyRunner{fixture: f, faults: faults, ttl: historyTTL,
 		random: rand.New(rand.NewPCG(seed, 0))}
 	admitter := r.admittedClient(redlock.Config{TTL: historyTTL})
