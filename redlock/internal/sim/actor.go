@@ -197,6 +197,7 @@ func (a *actor) hold(l *redlock.Lock) {
 func (a *actor) extend(l *redlock.Lock) {
 	ctx, cancel := a.randomContext(a.NodeTimeout)
 	defer cancel()
+	began := time.Now()
 	err := l.Extend(ctx)
 	if err == nil {
 		a.counts.Extends.Add(1)
@@ -205,7 +206,7 @@ func (a *actor) extend(l *redlock.Lock) {
 		}
 	}
 	if ctx.Err() == nil {
-		a.requireProgress(a.actorID, "cannot extend "+l.Name(), err)
+		a.judgeExtend(a.client.name, l.Name(), began, err)
 	}
 	a.event(a.actorID, "extend "+l.Name(), err)
 }

@@ -31,7 +31,7 @@
 //   - Fencing tokens increase.
 //   - Every key except ql:node expires.
 //   - If slowness is the only fault, no lock is lost, an unused name can be locked, and Extend and
-//     Unlock succeed.
+//     Unlock succeed. excuses.go has a rare exception for Extend.
 //   - Under harmless conditions (see seeded.Conditions), each race has a winner, each waiter gets
 //     its lock or slot, no lock is lost, and Unlock succeeds. excuses.go has two rare exceptions.
 //   - At the end, every name can be locked again, all keys are gone, and no goroutine is left (the

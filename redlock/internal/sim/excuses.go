@@ -1,23 +1,26 @@
 package sim
 
 import (
+	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/seeded"
+	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// This file recognizes two rare outcomes of a race beside an unstable node, where docs/limits.md
-// allows a call to fail and a lock to end. TestProgress caps the share of the scenarios that have
-// each.
+// This file recognizes rare outcomes beside a slow or unstable node, where docs/limits.md allows a
+// call to fail and a lock to end. TestProgress and TestSlowness cap the share of the scenarios that
+// have each.
 
 // slowNetwork is the slowdown at which the time limit of a call covers only a few round trips.
 const slowNetwork = 300 * time.Millisecond
 
 // excuses count a scenario at most once for each outcome.
-type excuses struct{ noWinner, lostWin sync.Once }
+type excuses struct{ noWinner, lostWin, queuedExtend sync.Once }
 
 // judgeNoWinner handles a race without a winner, in which a contender got ErrNoQuorum. That may
 // happen beside a node that answers late, or beside any failing node on a slow network.
@@ -44,4 +47,22 @@ func (cl *cluster) judgeLoss(clientName string, e redlock.Event) {
 	}
 	cl.checker.record("checker", "excused: the winner lost "+e.Name, nil)
 	cl.excuses.lostWin.Do(func() { cl.counts.LostWin.Add(1) })
+}
+
+// judgeExtend handles the result of Extend. A node gets a client's requests about one lock one
+// at a time. So Extend can time out behind those of other callers, if their slow round trips fill
+// its NodeTimeout.
+func (cl *cluster) judgeExtend(clientName, name string, began time.Time, err error) {
+	lacksExcuse := func(e *redlock.NodeError) bool {
+		requests := cl.traffic.countSince(route{clientName, name, e.Node}, began.Add(-maxSlowness))
+		return !quorum.NoAnswerInTime(e.Err) || requests < int(cl.NodeTimeout/maxSlowness)
+	}
+	round, ok := errors.AsType[*redlock.RoundError](err)
+	timedOut := ok && len(round.Errs) > 0 && time.Since(began) >= cl.NodeTimeout
+	if cl.Slowness == 0 || !timedOut || slices.ContainsFunc(round.Errs, lacksExcuse) {
+		cl.requireProgress(clientName, "cannot extend "+name, err)
+		return
+	}
+	cl.checker.record("checker", "excused: Extend waited for other requests about "+name, nil)
+	cl.excuses.queuedExtend.Do(func() { cl.counts.QueuedExtend.Add(1) })
 }

@@ -1,8 +1,12 @@
 package sim
 
 import (
+	"context"
+	"fmt"
 	"testing"
+	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -35,5 +39,48 @@ func TestOnlyTheStatedRacesAreExcused(t *testing.T) {
 			t.Errorf("%s, slower by %v: got the excuses and violations %v, want %v", c.Fault,
 				c.Slowdown, got, want)
 		}
+	}
+}
+
+// A seed does not fix the order of goroutines, so only some of its runs need the excuse.
+func TestAnExtendBehindOtherRequestsIsExcused(t *testing.T) {
+	t.Parallel()
+	const seed, runs = 141000075, 200
+	var counts Counts
+	for run := 0; run < runs && counts.QueuedExtend.Load() == 0; run++ {
+		if violations := runScenario(t, NewSlowScenario(seed), &counts); violations != nil {
+			t.Fatal(violations)
+		}
+	}
+	if counts.QueuedExtend.Load() == 0 {
+		t.Errorf("seed %d does not need the excuse: find another seed, or delete the excuse", seed)
+	}
+}
+
+func TestAnExtendThatTimesOutAloneIsNotExcused(t *testing.T) {
+	t.Parallel()
+	failures := seeded.Simulate(t, 0, func(trace *seeded.Trace) []string {
+		cl, err := newCluster(NewSlowScenario(0), new(Counts), trace) // with one node
+		if err != nil {
+			return []string{err.Error()}
+		}
+		for _, c := range cl.clients {
+			defer c.Close()
+		}
+		holder := cl.clients[0]
+		l, err := holder.TryLock(context.Background(), "a")
+		if err != nil {
+			return []string{err.Error()}
+		}
+		cl.nodes[0].Faults().LoseReplies(fakenode.Always)
+		began := time.Now()
+		cl.judgeExtend(holder.name, "a", began, l.Extend(context.Background()))
+		if got := cl.checker.report(); len(got) != 1 {
+			return []string{fmt.Sprintf("got the violations %q, want one", got)}
+		}
+		return nil
+	})
+	if failures != nil {
+		t.Error(failures)
 	}
 }

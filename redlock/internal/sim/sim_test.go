@@ -45,7 +45,8 @@ func TestSemaphore(t *testing.T) {
 func TestSlowness(t *testing.T) {
 	n := seeded.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](27, 9))
 	first := seeded.Number(t, "QUORUMLOCK_SEED", 1)
-	runScenarios(t, n, func(i uint64) *Scenario { return NewSlowScenario(first + i) })
+	got := runScenarios(t, n, func(i uint64) *Scenario { return NewSlowScenario(first + i) })
+	wantRare(t, "Extend timed out behind other requests", got.QueuedExtend.Load(), n, 1.0/2000)
 }
 
 // TestProgress checks that each race has a winner, each waiter gets its turn and no lock is lost,
@@ -56,13 +57,16 @@ func TestProgress(t *testing.T) {
 	got := runScenarios(t, n, func(i uint64) *Scenario { return NewProgressScenario(first + i) })
 	t.Logf("seeds=%d failed=%d; excused: no winner=%d, winner lost its lock=%d; calls=%d wins=%d", n,
 		got.Failed.Load(), got.NoWinner.Load(), got.LostWin.Load(), got.Events.Load(), got.Wins.Load())
-	wantRare := func(what string, scenarios int64, share float64) {
-		if limit := seeded.Cap(share, n); scenarios > int64(limit) {
-			t.Errorf("%s in %d of %d scenarios, want at most %d", what, scenarios, n, limit)
-		}
+	wantRare(t, "a race had no winner", got.NoWinner.Load(), n, 1.0/1000)
+	wantRare(t, "the winner of a race lost its lock", got.LostWin.Load(), n, 1.0/2000)
+}
+
+// wantRare checks that at most about the given share of all scenarios has needed an excuse.
+func wantRare(t *testing.T, what string, excused int64, all uint64, share float64) {
+	t.Helper()
+	if limit := seeded.Cap(share, all); excused > int64(limit) {
+		t.Errorf("%s in %d of %d scenarios, want at most %d", what, excused, all, limit)
 	}
-	wantRare("a race had no winner", got.NoWinner.Load(), 1.0/1000)
-	wantRare("the winner of a race lost its lock", got.LostWin.Load(), 1.0/2000)
 }
 
 // runSeeds runs n scenarios and stops at the first failure. It runs several at a time, because each
