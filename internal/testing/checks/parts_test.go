@@ -20,6 +20,7 @@ import (
 const fakeProgram = `#!/bin/sh
 [ "${0##*/} $*" = "$FAILING" ] || exit 0
 echo "--- FAIL: TestFake (0.00s)"
+printf 'FAIL\tfake\t0.1s\n'
 exit 1
 `
 
@@ -29,7 +30,8 @@ func runScript(t *testing.T, failing, script string, args ...string) (string, er
 		missing.Skip(t, err)
 	}
 	bin := t.TempDir()
-	for _, name := range []string{"make", "go", "nice", "initdb", "pgbouncer", "mariadbd"} {
+	for _, name := range []string{"make", "go", "nice", "initdb", "pgbouncer", "mariadbd",
+		"prometheus", "promtool"} {
 		if err := os.WriteFile(filepath.Join(bin, name), []byte(fakeProgram), 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -93,13 +95,25 @@ func TestTheNightlyRunContinuesAfterAFailureAndReportsIt(t *testing.T) {
 	const failing = "make test SUITE=long"
 	out, err := runScript(t, failing, "nightly")
 	for _, want := range []string{"ok      make mutants\n", "long: TestFake failed\n",
-		"repeat with: .ci/nightly long\n"} {
+		"long: FAIL\tfake\t0.1s\n", "repeat with: .ci/nightly long\n"} {
 		if err == nil || !strings.Contains(out, want) {
 			t.Errorf("all parts: got %v and\n%s\nwant an error, and %q", err, out, want)
 		}
 	}
 	if out, err := runScript(t, failing, "nightly", "deps"); err != nil {
 		t.Errorf("a part that passes: got %v and\n%s", err, out)
+	}
+}
+
+func TestASuiteRunsItsOtherChecksAfterAFailureAndThenFails(t *testing.T) {
+	for script, first := range map[string]string{
+		"integration-change":     "go -C schedule/pgxcheckpoint test -count=1 ./...",
+		"integration-monitoring": "promtool check rules --lint-fatal docs/monitoring/alerts.yml",
+	} {
+		out, err := runScript(t, first, script)
+		if err == nil || !strings.Contains(out, ": FAILED") {
+			t.Errorf("%s: got %v and\n%s\nwant an error, and the suite's last line", script, err, out)
+		}
 	}
 }
 
@@ -112,7 +126,7 @@ func TestASimulationThatRunsNoTestFailsAndSaysHowToRepeatIt(t *testing.T) {
 		defer os.RemoveAll("../../../" + logs)
 	}
 	for _, want := range []string{"FAILED  ticksim-TestElectors",
-		"repeat: SEED=7 SCALE=2 .ci/soak simulation 'ticksim TestElectors '\n"} {
+		"repeat: SEED=7 SCALE=2 .ci/soak simulation '/ticksim TestElectors '\n"} {
 		if err == nil || !strings.Contains(out, want) {
 			t.Errorf("got %v and\n%s\nwant an error, and %q", err, out, want)
 		}
