@@ -115,19 +115,22 @@ func TestPowerFailureBlocksLocksForMaxTTL(t *testing.T) {
 func TestLockSurvivesARollingRestart(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 3)
-	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
+	// Each renewal needs both other nodes. With the usual TTL, a stall of 2 s would end the lock.
+	cfg := redlock.Config{TTL: 3 * ttl}
+	a, b := f.admittedClient(cfg), f.newClient(cfg)
 	contested := f.startContest(a, "k")
 	for i, n := range f.Nodes {
 		f.must(n.Stop(), n.StartEmpty())
-		if contested.contenderWins(f, b, ttl) {
+		if contested.contenderWins(f, b, cfg.TTL) {
 			t.Fatal("the contender got the lock")
 		}
-		f.waitFor(3*ttl, "the node votes again", func() bool {
+		f.waitFor(3*cfg.TTL, "the node votes again", func() bool {
 			status := b.Nodes(t.Context())[i]
 			return status.Err == nil
 		})
-		f.unlock(f.lockWithin(ttl, b, "other"))
+		f.unlock(f.lockWithin(cfg.TTL, b, "other"))
 		f.must(contested.first.Extend(t.Context()))
+		f.waitOnAllNodes(a, "k") // Extend does not wait for the repair
 	}
 	f.wantHeld(contested.first)
 	f.unlock(contested.first)

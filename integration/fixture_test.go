@@ -303,6 +303,8 @@ func (contested *contest) contenderWins(f *fixture, b *redlock.Client, d time.Du
 			continue
 		}
 		contested.second = l
+		f.Logf("the contender has won; the first lock ended with: %v",
+			context.Cause(contested.first.Context()))
 		if left := contested.first.Remaining(); left > 0 && l.Remaining() > 0 {
 			f.Errorf("two holders: the first lock is valid for another %v", left)
 		}
