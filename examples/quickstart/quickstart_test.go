@@ -183,7 +183,8 @@ func newUserEnv(t *testing.T, repository string) []string {
 	known := strings.Split(string(out), "\n")
 	env := append(os.Environ(), "GOWORK=off", "GOTOOLCHAIN=local", "GOSUMDB=off",
 		"GOMODCACHE="+t.TempDir(),
-		"GOFLAGS=-modcacherw -trimpath", // -trimpath lets all directories share the build cache
+		// -trimpath lets all directories share the build cache.
+		"GOFLAGS="+os.Getenv("GOFLAGS")+" -modcacherw -trimpath",
 		"GOPROXY=file://"+filepath.ToSlash(known[0])+"/cache/download,"+known[1],
 		"GOPRIVATE=github.com/quorumlock/*")
 	return append(env, gitSettings(

@@ -43,7 +43,7 @@ func BuildIn(tb testing.TB, commit, module string, files ...string) (binary stri
 	building.Lock()
 	defer building.Unlock()
 	// With -trimpath, the build cache is reused although the directory differs each time.
-	run(tb, dir, "env", "GOFLAGS=-trimpath", "GOWORK=off", "go", "build", "-o", "binary", "./program")
+	run(tb, dir, "env", "GOWORK=off", "go", "build", "-trimpath", "-o", "binary", "./program")
 	return filepath.Join(dir, "binary")
 }
 
