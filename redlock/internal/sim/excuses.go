@@ -54,8 +54,7 @@ func (cl *cluster) judgeLoss(clientName string, e redlock.Event) {
 // its NodeTimeout.
 func (cl *cluster) judgeExtend(clientName, name string, began time.Time, err error) {
 	lacksExcuse := func(e *redlock.NodeError) bool {
-		requests := cl.traffic.countSince(route{clientName, name, e.Node}, began.Add(-maxSlowness))
-		return !quorum.NoAnswerInTime(e.Err) || requests < int(cl.NodeTimeout/maxSlowness)
+		return !quorum.NoAnswerInTime(e.Err) || !cl.wasBusy(route{clientName, name, e.Node}, began)
 	}
 	round, ok := errors.AsType[*redlock.RoundError](err)
 	timedOut := ok && len(round.Errs) > 0 && time.Since(began) >= cl.NodeTimeout
@@ -65,4 +64,11 @@ func (cl *cluster) judgeExtend(clientName, name string, began time.Time, err err
 	}
 	cl.checker.record("checker", "excused: Extend waited for other requests about "+name, nil)
 	cl.excuses.queuedExtend.Do(func() { cl.counts.QueuedExtend.Add(1) })
+}
+
+// wasBusy reports whether a route had enough requests to fill the NodeTimeout of a call, and still
+// had one in its second half. The first can have reached the node before the call began.
+func (cl *cluster) wasBusy(r route, began time.Time) bool {
+	return cl.traffic.countSince(r, began.Add(-maxSlowness)) >= int(cl.NodeTimeout/maxSlowness) &&
+		cl.traffic.countSince(r, began.Add(cl.NodeTimeout/2)) > 0
 }

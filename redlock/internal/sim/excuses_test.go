@@ -72,6 +72,11 @@ func TestAnExtendThatTimesOutAloneIsNotExcused(t *testing.T) {
 		if err != nil {
 			return []string{err.Error()}
 		}
+		for range 3 { // these requests end before the call, so they do not hold it up
+			if err := l.Extend(context.Background()); err != nil {
+				return []string{err.Error()}
+			}
+		}
 		cl.nodes[0].Faults().LoseReplies(fakenode.Always)
 		began := time.Now()
 		cl.judgeExtend(holder.name, "a", began, l.Extend(context.Background()))

@@ -46,6 +46,7 @@ func TestSlowness(t *testing.T) {
 	n := seeded.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](27, 9))
 	first := seeded.Number(t, "QUORUMLOCK_SEED", 1)
 	got := runScenarios(t, n, func(i uint64) *Scenario { return NewSlowScenario(first + i) })
+	t.Logf("excused: Extend behind other requests=%d", got.QueuedExtend.Load())
 	wantRare(t, "Extend timed out behind other requests", got.QueuedExtend.Load(), n, 1.0/2000)
 }
 

@@ -84,14 +84,15 @@ func (c *checker) checkInterruptions() {
 	}
 }
 
-// wasReportedByBoth reports whether a run has exactly two reports: one from a scan after its process
-// was cut off, and one from that process. The task goes on without its lock, and its process does
-// not learn of the scan's report.
+// wasReportedByBoth reports whether the last run has exactly two reports: one from a scan after its
+// process was cut off, and one from that process. The task goes on without its lock, and its
+// process does not learn of the scan's report.
 func (h *tickLog) wasReportedByBoth() bool {
-	return len(h.reports) == 2 && !h.scannedAt.IsZero() &&
-		slices.ContainsFunc(h.runs, func(r *attempt) bool {
-			return r.Token == h.ownReport && r.by.wasCutOff(r.committed, h.scannedAt)
-		})
+	if len(h.reports) != 2 || h.scannedAt.IsZero() || len(h.runs) == 0 {
+		return false
+	}
+	last := h.runs[len(h.runs)-1]
+	return last.Token == h.ownReport && last.by.wasCutOff(last.committed, h.scannedAt)
 }
 
 // wasCutOff reports whether the process had a fault between two times, apart from its shutdown.
