@@ -46,7 +46,7 @@ jobs:
             ~/go/pkg/mod
             ~/.cache/go-build
             ~/.cache/staticcheck
-          key: ${{ matrix.part }}-${{ steps.go.outputs.go-version }}-${{ hashFiles('**/go.sum') }}
+          key: ${{ matrix.part }}-${{ steps.go.outputs.go-version }}-${{ hashFiles('**/go.sum', '.ci/run') }}
       - name: Install Redis
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends redis-server
       - run: .ci/run ${{ matrix.part }}
