@@ -111,7 +111,7 @@ func (a *actor) lockUnusedName() {
 			return
 		}
 		if errors.Is(err, redlock.ErrHeld) {
-			a.checker.violation("%s: %q has no holder: %v", a.actorID, name, err)
+			a.judgeHeldUnusedName(a.actorID, name, err)
 		}
 		time.Sleep(upTo(a.rand, 4*a.NodeTimeout))
 	}

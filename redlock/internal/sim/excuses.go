@@ -13,14 +13,13 @@ import (
 )
 
 // This file recognizes rare outcomes beside a slow or unstable node, where docs/limits.md allows a
-// call to fail and a lock to end. TestProgress and TestSlowness cap the share of the scenarios that
-// have each.
+// call to fail and a lock to end. The tests cap the share of the scenarios that have each.
 
 // slowNetwork is the slowdown at which the time limit of a call covers only a few round trips.
 const slowNetwork = 300 * time.Millisecond
 
 // excuses count a scenario at most once for each outcome.
-type excuses struct{ noWinner, lostWin, queuedExtend sync.Once }
+type excuses struct{ noWinner, lostWin, queuedExtend, copiedKey sync.Once }
 
 // judgeNoWinner handles a race without a winner, in which a contender got ErrNoQuorum. That may
 // happen beside a node that answers late, or beside any failing node on a slow network.
@@ -71,4 +70,15 @@ func (cl *cluster) judgeExtend(clientName, name string, began time.Time, err err
 func (cl *cluster) wasBusy(r route, began time.Time) bool {
 	return cl.traffic.countSince(r, began.Add(-maxSlowness)) >= int(cl.NodeTimeout/maxSlowness) &&
 		cl.traffic.countSince(r, began.Add(cl.NodeTimeout/2)) > 0
+}
+
+// judgeHeldUnusedName handles ErrHeld for a name without a holder. A client forgets a bid that all
+// nodes have refused. If a late copy of its request then sets the key, that looks like a holder.
+func (cl *cluster) judgeHeldUnusedName(actorID, name string, err error) {
+	if !cl.LateMessages || !cl.traffic.hasGrantedCopy(name) {
+		cl.checker.violation("%s: %q has no holder: %v", actorID, name, err)
+		return
+	}
+	cl.checker.record("checker", "excused: the copy of a refused request has set "+name, nil)
+	cl.excuses.copiedKey.Do(func() { cl.counts.CopiedKey.Add(1) })
 }

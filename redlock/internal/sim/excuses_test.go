@@ -89,3 +89,18 @@ func TestAnExtendThatTimesOutAloneIsNotExcused(t *testing.T) {
 		t.Error(failures)
 	}
 }
+
+func TestOnlyAGrantAfterARefusalCountsAsACopy(t *testing.T) {
+	t.Parallel()
+	node := fakenode.New("node1:6379")
+	for replies, want := range map[string]bool{"~+": true, "-+": true, "++": false, "+~": false} {
+		var seen traffic
+		for _, reply := range replies {
+			seen.add(fakenode.Executed{Node: node, Script: "acquire", Args: []string{"a", "ql1:c1/x"},
+				Reply: string(reply)})
+		}
+		if got := seen.hasGrantedCopy("a"); got != want {
+			t.Errorf("the replies %q: got %t, want %t", replies, got, want)
+		}
+	}
+}

@@ -113,7 +113,7 @@ func (cl *cluster) checkNewClient() {
 type Counts struct {
 	Scenarios, Failed, Events atomic.Int64
 	NoWinner, LostWin         atomic.Int64 // scenarios with an excuse; see excuses.go
-	QueuedExtend              atomic.Int64 // likewise
+	QueuedExtend, CopiedKey   atomic.Int64 // likewise
 
 	Wins, Held, NoQuorum, Canceled, Lost atomic.Int64 // results that callers got
 	Extends, Unlocks                     atomic.Int64 // successful calls

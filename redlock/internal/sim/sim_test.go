@@ -102,6 +102,7 @@ func runScenarios(t *testing.T, n uint64, scenario func(i uint64) *Scenario) *Co
 	}
 	workers.Wait()
 	t.Logf("%v: %v", time.Since(began).Round(time.Millisecond), &counts)
+	wantRare(t, "the copy of a refused request blocked a name", counts.CopiedKey.Load(), n, 1.0/2000)
 	return &counts
 }
 

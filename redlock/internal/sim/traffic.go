@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -12,10 +13,15 @@ import (
 // A route is the way of one client's requests about one lock to one node.
 type route struct{ client, name, node string }
 
-// traffic records when the nodes have executed the requests of each route.
+// An acquire identifies the copies of one bid's request to one node.
+type acquire struct{ token, node string }
+
+// traffic records the requests about locks that the nodes have executed.
 type traffic struct {
-	mu    sync.Mutex // guards times
-	times map[route][]time.Time
+	mu      sync.Mutex // guards the fields below
+	times   map[route][]time.Time
+	refused map[acquire]bool
+	copied  map[string]bool // by name; see hasGrantedCopy
 }
 
 // add records a command, if it has an owner token.
@@ -29,8 +35,26 @@ func (t *traffic) add(e fakenode.Executed) {
 	defer t.mu.Unlock()
 	if t.times == nil {
 		t.times = make(map[route][]time.Time)
+		t.refused = make(map[acquire]bool)
+		t.copied = make(map[string]bool)
 	}
 	t.times[r] = append(t.times[r], time.Now())
+	if e.Script != "acquire" {
+		return
+	}
+	request := acquire{token: e.Args[i], node: r.node}
+	if !strings.HasPrefix(e.Reply, "+") {
+		t.refused[request] = true
+	} else if t.refused[request] {
+		t.copied[r.name] = true
+	}
+}
+
+// hasGrantedCopy reports whether a node has refused a request for a name, and granted its copy.
+func (t *traffic) hasGrantedCopy(name string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.copied[name]
 }
 
 // countSince returns how many requests of a route were executed at or after a time.
