@@ -11,8 +11,8 @@
 // paused for a reason, or be reported. An unfinished run must be repeated or reported. Each report
 // must be true, and the history and the log must agree with what the task did.
 //
-// Only the list in allowances_test.go excuses a fault. Each entry quotes the manual, and names a
-// seed that needs it. With -v, the test prints the share of the seeds that uses each entry.
+// Only the list in allowances_test.go excuses a fault. Each entry cites a heading of the manual,
+// and names a seed that needs it. With -v, the test prints the share of the seeds that uses it.
 //
 // # The comparison
 //

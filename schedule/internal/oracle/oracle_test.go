@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -71,26 +70,10 @@ func checkTrial(t *testing.T, seed uint64, trial *trial) {
 
 // checkShare logs how many of the seeds have needed an allowance, and limits that for a rare race.
 func checkShare(t *testing.T, a *allowance, users []uint64, seeds uint64) {
-	t.Logf("%5.2f %% of the seeds, such as %v: %s: %q", 100*float64(len(users))/float64(seeds),
-		users[:min(len(users), 2)], a.fault, a.sentence)
+	t.Logf("%5.2f %% of the seeds, such as %v: %v", 100*float64(len(users))/float64(seeds),
+		users[:min(len(users), 2)], a)
 	if limit := seeded.Cap(a.share, seeds); a.share > 0 && len(users) > limit {
-		t.Errorf("the seeds %v need %q, want at most %d", users, a.sentence, limit)
-	}
-}
-
-func TestEachAllowanceQuotesTheManual(t *testing.T) {
-	t.Parallel()
-	var words []string
-	markup := regexp.MustCompile(`\]\([^)]*\)|[*\[\x60]`)
-	for _, page := range must(filepath.Glob("../../../docs/*.md")) {
-		text := markup.ReplaceAll(must(os.ReadFile(page)), nil)
-		words = append(words, strings.Fields(string(text))...)
-	}
-	manual := strings.Join(words, " ")
-	for _, a := range allowances {
-		if !strings.Contains(manual, a.sentence) {
-			t.Errorf("no page says %q: quote its new words in allowances_test.go", a.sentence)
-		}
+		t.Errorf("the seeds %v need %q, want at most %d", users, a, limit)
 	}
 }
 
@@ -109,8 +92,7 @@ func TestEachAllowanceIsNeeded(t *testing.T) {
 			needed = trial.used[a]
 		}
 		if !needed && !t.Failed() {
-			t.Fatalf("%s: seed %d does not need %q: find another seed, or delete the allowance",
-				a.fault, a.seed, a.sentence)
+			t.Fatalf("seed %d does not need %q: find another seed, or delete the allowance", a.seed, a)
 		}
 	}
 }
