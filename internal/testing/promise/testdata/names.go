@@ -1,6 +1,6 @@
 package main
 
-// All that v0.10.0 exported, with the types it had.
+// All that v0.11.0 exported, with the types it had.
 
 import (
 	context "context"
