@@ -5,7 +5,7 @@
 //
 //	mux.Handle("/jobs", status.ForLocker(locker).Page())
 //
-// With a schedule.Scheduler, call the functions:
+// With an Elector, use [ForElector]. With a schedule.Scheduler, call the functions:
 //
 //	mux.Handle("/jobs/", http.StripPrefix("/jobs", status.Page(s)))
 //	mux.Handle("/metrics", status.Metrics(s))
@@ -14,7 +14,7 @@
 // The handlers do no authentication. They show job and replica names, node addresses and the errors
 // of runs, so mount them behind your own login or on an internal port.
 //
-// The handlers of one Scheduler or Locker read the nodes only on request, and at most once a
-// second; with 100,000 jobs, every 20 s. There is nothing to close. Given nil or an invalid option,
-// a handler responds with status 500 and the reason.
+// The handlers of one Scheduler, Locker or Elector read the nodes only on request, and at most once
+// a second; with 100,000 jobs, every 20 s. There is nothing to close. Given nil or an invalid
+// option, a handler responds with status 500 and the reason.
 package status

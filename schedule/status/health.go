@@ -25,11 +25,16 @@ func newHealth(replica *replica, err error) http.Handler {
 	if err != nil {
 		return errorHandler("Health", err)
 	}
+	return healthHandler(replica.health)
+}
+
+// healthHandler returns a handler that passes the values of the parameter need to health.
+func healthHandler(health func(needs []string) (code int, line string)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !allowMethods(w, r, http.MethodGet, http.MethodHead, http.MethodOptions) {
 			return
 		}
-		code, line := replica.health(r.URL.Query()["need"])
+		code, line := health(r.URL.Query()["need"])
 		response{code: code, contentType: "text/plain; charset=utf-8",
 			body: []byte(line + "\n")}.send(w, r)
 	})

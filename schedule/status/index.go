@@ -194,10 +194,8 @@ func (v view) describeOthers(read int) string {
 	return text
 }
 
-// headline returns the sentence at the top of the page. It calls jobs on time only if that is
-// known. So it counts only this replica's jobs, because any other job may have been removed.
-func (v view) headline(problems, incidents, local, paused int) string {
-	jobs := len(v.jobs)
+// nodesHeadline returns the headline for a state of the nodes that outranks all else, or "".
+func (v view) nodesHeadline() string {
 	switch {
 	case len(v.unsafe) > 0:
 		return unsafeHeadline(v.unsafe)
@@ -205,6 +203,17 @@ func (v view) headline(problems, incidents, local, paused int) string {
 		return "Starting: " + v.nodes.countdown()
 	case !v.nodes.HasQuorum():
 		return v.nodes.outageHeadline()
+	}
+	return ""
+}
+
+// headline returns the sentence at the top of the page. It calls jobs on time only if that is
+// known. So it counts only this replica's jobs, because any other job may have been removed.
+func (v view) headline(problems, incidents, local, paused int) string {
+	jobs := len(v.jobs)
+	switch ofNodes := v.nodesHeadline(); {
+	case ofNodes != "":
+		return ofNodes
 	case v.setback(v.jobs...) != nil:
 		return setbackHeadline
 	case v.sourceFails():

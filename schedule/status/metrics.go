@@ -2,6 +2,7 @@ package status
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"math"
 	"net/http"
@@ -31,10 +32,17 @@ func newMetrics(replica *replica, err error) http.Handler {
 	if err != nil {
 		return errorHandler("Metrics", err)
 	}
+	return metricsHandler(func(ctx context.Context) []byte {
+		return exposition(replica.localSnapshot(ctx))
+	})
+}
+
+// metricsHandler returns a handler that responds with the result of scrape.
+func metricsHandler(scrape func(context.Context) []byte) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if allowMethods(w, r, http.MethodGet, http.MethodHead) {
 			response{code: http.StatusOK, contentType: "text/plain; version=0.0.4; charset=utf-8",
-				body: exposition(replica.localSnapshot(r.Context()))}.send(w, r)
+				body: scrape(r.Context())}.send(w, r)
 		}
 	})
 }
@@ -144,9 +152,12 @@ var listGauges = []gauge[string]{
 		func(client string) (float64, bool) { return bit(client != ""), true }},
 }
 
-var replicaGauges = []gauge[*snapshot]{
+var quorumGauges = []gauge[*snapshot]{
 	{"quorumlock_quorum_size", "Votes that a lock or a tick needs.",
 		func(v *snapshot) (float64, bool) { return float64(v.nodes.Quorum()), true }},
+}
+
+var replicaGauges = []gauge[*snapshot]{
 	{"quorumlock_history_read_time_seconds",
 		"Unix time at which the job histories were last read from Redis." +
 			" During an outage, the job metrics keep their values from that time.",
@@ -199,8 +210,7 @@ var replicaGauges = []gauge[*snapshot]{
 }
 
 // exposition renders all metrics. It omits jobs that this replica does not have: the nodes list a
-// removed job for a week, and its last failure would keep an alert firing that long. The
-// gauges of a node's health omit a joining node, so that alert rules do not take it for a failure.
+// removed job for a week, and its last failure would keep an alert firing that long.
 func exposition(v *snapshot) []byte {
 	var b bytes.Buffer
 	const typicalJobSize = 640 // bytes
@@ -209,18 +219,31 @@ func exposition(v *snapshot) []byte {
 	writeGauges(&b, append(slices.Clip(jobGauges), limitGauge(v.now)), jobs,
 		func(j *job) string { return label("quorumlock_job_name", j.Name) })
 	writeOwedGauges(&b, jobs)
+	writeNodeGauges(&b, v)
+	writeGauges(&b, replicaGauges, []*snapshot{v}, noLabel)
+	return b.Bytes()
+}
+
+// writeNodeGauges writes the metrics of the nodes and their quorum. The gauges of a node's health
+// omit a joining node, so that alert rules do not take it for a failure.
+func writeNodeGauges(b *bytes.Buffer, v *snapshot) {
 	address := func(n node) string { return label("server_address", n.Name) }
-	writeGauges(&b, nodeGauges, v.nodes.inUse(), address)
-	writeGauges(&b, replicaStopGauges, v.nodes.missingReplicas(), replicaStopLabels)
-	writeGauges(&b, joiningGauges, v.nodes, address)
+	writeGauges(b, nodeGauges, v.nodes.inUse(), address)
+	writeGauges(b, replicaStopGauges, v.nodes.missingReplicas(), replicaStopLabels)
+	writeGauges(b, joiningGauges, v.nodes, address)
 	clients := clientsOf(v.unsafe)
 	if len(clients) == 0 {
 		clients = []string{""}
 	}
-	writeGauges(&b, listGauges, clients,
+	writeGauges(b, listGauges, clients,
 		func(client string) string { return label("quorumlock_client", client) })
-	writeGauges(&b, replicaGauges, []*snapshot{v}, func(*snapshot) string { return "" })
-	return b.Bytes()
+	writeGauges(b, quorumGauges, []*snapshot{v}, noLabel)
+}
+
+func noLabel(*snapshot) string { return "" }
+
+func writeHeader(b *bytes.Buffer, name, kind, help string) {
+	fmt.Fprintf(b, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, kind)
 }
 
 func writeGauges[T any](b *bytes.Buffer, gauges []gauge[T], all []T, labelOf func(T) string) {
@@ -229,7 +252,7 @@ func writeGauges[T any](b *bytes.Buffer, gauges []gauge[T], all []T, labelOf fun
 		labels[i] = labelOf(item)
 	}
 	for _, g := range gauges {
-		fmt.Fprintf(b, "# HELP %s %s\n# TYPE %[1]s gauge\n", g.name, g.help)
+		writeHeader(b, g.name, "gauge", g.help)
 		for i, item := range all {
 			if value, known := g.value(item); known {
 				line := append(append(b.AvailableBuffer(), g.name...), labels[i]...)

@@ -63,6 +63,13 @@ func Page(s *schedule.Scheduler, opts ...PageOption) http.Handler {
 // newPage returns the handler for a replica, or one that responds with err.
 func newPage(replica *replica, err error, opts []PageOption) http.Handler {
 	p := &page{replica: replica}
+	if err := errors.Join(err, p.apply(opts)); err != nil {
+		return errorHandler("Page", err)
+	}
+	return p
+}
+
+func (p *page) apply(opts []PageOption) (err error) {
 	for _, opt := range opts {
 		if opt == nil {
 			err = errors.Join(err, errors.New("a PageOption is nil: remove it"))
@@ -70,28 +77,20 @@ func newPage(replica *replica, err error, opts []PageOption) http.Handler {
 		}
 		opt(p)
 	}
-	if err != nil {
-		return errorHandler("Page", err)
-	}
-	return p
+	return err
 }
 
 // ServeHTTP routes by the query string only. In a path, routers and proxies would rewrite job names
 // such as "a//b" and "..".
 func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Content-Security-Policy", contentPolicy)
-	w.Header().Set("Referrer-Policy", "same-origin")
 	methods := []string{http.MethodGet, http.MethodHead}
 	if !p.isReadOnly() {
 		methods = append(methods, http.MethodPost)
 	}
-	if !allowMethods(w, r, methods...) {
+	if !allowPageRequest(w, r, methods...) {
 		return
 	}
 	switch query := r.URL.Query(); {
-	case !isRoot(r):
-		http.Error(w, "status: no such page. Mount status.Page with http.StripPrefix",
-			http.StatusNotFound)
 	case r.Method == http.MethodPost:
 		p.serveAction(w, r, query.Get("job"))
 	case query.Has("file"):
@@ -105,6 +104,22 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		render(w, r, http.StatusOK, "index.html", p.view(r).index())
 	}
+}
+
+// allowPageRequest sets the headers of a page, and reports whether the request has the page's path
+// and one of the methods. If not, it responds with an error.
+func allowPageRequest(w http.ResponseWriter, r *http.Request, methods ...string) bool {
+	w.Header().Set("Content-Security-Policy", contentPolicy)
+	w.Header().Set("Referrer-Policy", "same-origin")
+	if !allowMethods(w, r, methods...) {
+		return false
+	}
+	if !isRoot(r) {
+		http.Error(w, "status: no such page. Mount status.Page with http.StripPrefix",
+			http.StatusNotFound)
+		return false
+	}
+	return true
 }
 
 // isRoot reports whether the request is for the page's mount point, with or without StripPrefix.

@@ -10,10 +10,10 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/status/internal/command"
 )
 
-// A replica is a Scheduler or a Locker as the handlers see it. That also has their shared state.
+// A replica is a Scheduler, a Locker or an Elector as the handlers see it, with their shared state.
 type replica struct {
 	*inspect.Scheduler
-	public scheduler
+	public scheduler // nil for an Elector
 }
 
 // A scheduler has the methods of schedule.Scheduler that the handlers call.

@@ -24,6 +24,7 @@ var layers = []string{
 	"schedule/internal/elector",
 	"schedule/internal/inspect",
 	"schedule/internal/statuscache",
+	"schedule/internal/leadership",
 	"schedule/internal/timeline",
 	"schedule/internal/bulk",
 	"schedule/internal/operate",

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/takeover"
 )
@@ -70,6 +71,13 @@ func (w *idleWarner) needsRead(now time.Duration) bool {
 	return w.watch.NeedsRead(now)
 }
 
+// standing returns the report of the last warning, if it is still true of the given marks.
+func (w *idleWarner) standing(seen []takeover.Node) *takeover.IdleReport {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.watch.Standing(seen)
+}
+
 // warn states only what the marks prove. It does not say that a tick was lost, because a standby
 // cannot see the cause: gocron shows an Elector neither the options of a job nor the end of a run.
 func (w *idleWarner) warn(r *takeover.IdleReport) {
@@ -84,8 +92,12 @@ func (w *idleWarner) warn(r *takeover.IdleReport) {
 }
 
 // readMarks returns what each node that answers has stored about the election.
-func (e *Elector) readMarks(ctx context.Context) (seen []takeover.Node) {
-	for _, last := range e.access.Engine.LastTicks(ctx, e.lease) {
+func (e *Elector) readMarks(ctx context.Context) []takeover.Node {
+	return nodesOf(e.access.Engine.LastTicks(ctx, e.lease))
+}
+
+func nodesOf(marks []quorum.LastTick) (seen []takeover.Node) {
+	for _, last := range marks {
 		seen = append(seen, takeover.Node(last))
 	}
 	return seen

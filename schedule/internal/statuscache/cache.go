@@ -99,14 +99,9 @@ func (c *Cache) Local() Histories {
 
 // readLocal checks the nodes and reads the histories of this replica's jobs.
 func (c *Cache) readLocal() {
-	checked := make(chan struct{})
-	go func() {
-		defer close(checked)
-		c.checkNodes()
-	}()
+	checked := c.startChecks()
 	// A check that takes longer continues, and Nodes shows its node as not answering.
 	defer await(context.Background(), checked, unresponsiveAfter)
-	await(context.Background(), checked, checkHeadStart)
 	names, old := c.replica.LocalNames(), c.Local()
 	if n := len(old.Jobs); KeepsLonger(n) && !old.Failed && time.Since(old.ended) < HistoryTTL(n) {
 		return

@@ -68,6 +68,18 @@ func (c *Cache) isMajority(counts func(quorum.NodeReport) bool) bool {
 	return n >= vote.Majority(len(all))
 }
 
+// startChecks calls checkNodes in the background, and blocks for at most checkHeadStart. The channel
+// is closed when all checks have ended.
+func (c *Cache) startChecks() <-chan struct{} {
+	checked := make(chan struct{})
+	go func() {
+		defer close(checked)
+		c.checkNodes()
+	}()
+	await(context.Background(), checked, checkHeadStart)
+	return checked
+}
+
 // checkNodes checks each node separately, so that the page can show which nodes are slow. It
 // skips a node whose previous check is still in flight.
 func (c *Cache) checkNodes() {

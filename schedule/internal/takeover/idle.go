@@ -35,7 +35,7 @@ type IdleWatch struct {
 
 	leader   string        // owner token of the lease, at the last read that showed one
 	lastTick time.Duration // the newest mark at that read
-	reported bool          // a job has been reported since either of them changed
+	report   *IdleReport   // nil unless a job has been reported since either of them changed
 }
 
 // A watchedJob is what an IdleWatch knows about one of gocron's jobs.
@@ -121,12 +121,24 @@ func (w *IdleWatch) Learn(seen []Node, began time.Duration) (report *IdleReport)
 			continue
 		}
 		j.idle.reported = true
-		if !w.reported && (report == nil || j.idle.first < report.Since) {
+		if w.report == nil && (report == nil || j.idle.first < report.Since) {
 			report = &IdleReport{Leader: leader, Since: j.idle.first, Until: j.idle.last}
 		}
 	}
-	w.reported = w.reported || report != nil
+	if report != nil {
+		w.report = report
+	}
 	return report
+}
+
+// Standing returns the last report if the answers to a read show the same leader, and no newer
+// mark. Otherwise it returns nil. It changes nothing, so such reads have no effect on the reports.
+func (w *IdleWatch) Standing(seen []Node) *IdleReport {
+	isNewer := func(n Node) bool { return n.lastTick() > w.lastTick }
+	if leaderOf(seen, w.quorum) != w.leader || slices.ContainsFunc(seen, isNewer) {
+		return nil
+	}
+	return w.report
 }
 
 // noteLeader records the leader and the newest mark. A new leader ends all idle periods.
@@ -134,7 +146,7 @@ func (w *IdleWatch) noteLeader(leader string, seen []Node) {
 	if leader != w.leader {
 		w.leader = leader
 		w.lastTick = 0
-		w.reported = false
+		w.report = nil
 		for _, j := range w.jobs {
 			j.idle = idlePeriod{}
 			j.usual = 0
@@ -143,7 +155,7 @@ func (w *IdleWatch) noteLeader(leader string, seen []Node) {
 	for _, n := range seen {
 		if n.lastTick() > w.lastTick {
 			w.lastTick = n.lastTick()
-			w.reported = false
+			w.report = nil
 		}
 	}
 }

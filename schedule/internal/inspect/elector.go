@@ -1,0 +1,25 @@
+package inspect
+
+import (
+	"time"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/leadership"
+	"github.com/quorumlock/quorumlock/schedule/internal/statuscache"
+)
+
+// An Elector holds the internals of an elector that package status needs.
+type Elector struct {
+	Candidate
+	Name      string     // of the election
+	Scheduler *Scheduler // has the nodes, and no jobs
+	Election  *statuscache.Election
+}
+
+// A Candidate shows a replica's part in an election. None of its methods sends a request.
+type Candidate interface {
+	Leading() bool // the replica has a valid lease
+	Terms() int64  // how often it has become the leader
+	// IdleSince returns the first tick of the replica's warning of an idle leader. It returns the
+	// zero time unless the State shows that same leader, and no later start.
+	IdleSince(leadership.State) time.Time
+}

@@ -1,0 +1,65 @@
+package leadership
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/backend"
+)
+
+// A State is what the nodes store about the Electors of one name. Leaders of all versions store
+// this. In the zero State, the leader is unknown.
+type State struct {
+	Lease redlock.Status    // its Holder is the leader, if that is known
+	Marks []quorum.LastTick // of the nodes that have answered
+}
+
+// Read returns what the nodes say about the named election. It blocks for at most twice
+// NodeTimeout, or until ctx ends.
+func Read(ctx context.Context, access backend.Access, name string) State {
+	// Inspect refuses a name that begins with the reserved prefix, which that of an election may.
+	rest := strings.TrimPrefix(keyspace.Lease, keyspace.Reserved) + name
+	lease, _ := access.Inspect(ctx, keyspace.Reserved, rest) // it has the error of each node
+	s := State{Lease: lease}
+	if s.Exists() {
+		s.Marks = access.Engine.LastTicks(ctx, lease.Name)
+	}
+	return s
+}
+
+// Answered reports whether a majority of the nodes has answered.
+func (s State) Answered() bool { return s.answers() > s.Lease.Nodes/2 }
+
+// Exists reports whether a majority has answered, and any node has the lease or its fencing
+// counter.
+func (s State) Exists() bool { return s.Answered() && (s.Lease.Votes > 0 || s.Lease.Token > 0) }
+
+// IsVacant reports whether no replica can have a majority, even with the nodes that have not
+// answered.
+func (s State) IsVacant() bool {
+	silent := s.Lease.Nodes - s.answers()
+	return s.Lease.Votes+silent < s.Lease.Quorum
+}
+
+// LastStart returns when any leader last started a job, or the zero time if that is unknown.
+func (s State) LastStart() (last time.Time) {
+	for _, node := range s.Marks {
+		if at := time.Unix(0, int64(node.Mark)); node.Mark > 0 && at.After(last) {
+			last = at
+		}
+	}
+	return last
+}
+
+func (s State) answers() (n int) {
+	for _, node := range s.Lease.PerNode {
+		if node.Err == nil {
+			n++
+		}
+	}
+	return n
+}
