@@ -348,7 +348,52 @@ groups:
           summary: "If one more Redis node fails, locks and ticks will lose their quorum"
           description: >-
             `quorumlock nodes` shows which node does not vote, and why. Restore that node, and
-            restart no other until it votes.
+            restart no other until it has voted for 10 s.
+
+      # The next three alerts need status.ForElector. None looks for two leaders, because scrapes are
+      # not simultaneous. Without a quorum, NoQuorum pages instead of this one.
+      - alert: NoLeader
+        expr: |
+          max by (job, quorumlock_election_name) (quorumlock_election_leading) == 0
+          and on (job) job_quorum:quorumlock_node_votes:max_sum{quorumlock_quorum=""} >= job_quorum:quorumlock_quorum_size:max
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "No scraped replica leads {{ $labels.quorumlock_election_name }}, so its jobs may not run"
+          description: >-
+            The status page and `quorumlock jobs` name the leader. If that is a stray process, such
+            as a migration, stop it. If it is a replica, let Prometheus scrape it. If there is none,
+            check that the replicas have not closed their Elector.
+            See docs/elector.md#if-jobs-do-not-run.
+
+      # An idle leader that is not scraped raises only NoLeader.
+      - alert: LeaderIdle
+        expr: |
+          max by (job, quorumlock_election_name) (quorumlock_election_leader_idle) == 1
+          unless max by (job, quorumlock_election_name) (quorumlock_election_leading) == 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The leader of {{ $labels.quorumlock_election_name }} starts no job, although jobs were due on a standby"
+          description: >-
+            That is harmless if the leader has used up WithLimitedRuns, or waits for a long run, as
+            in singleton mode or with WithIntervalFromCompletion. Otherwise check that it has called
+            Start and has the same jobs. If you stop its process, a standby takes over.
+            See docs/elector.md#if-jobs-do-not-run.
+
+      # The first term of a process does not count, so no deploy does, even under the same instance.
+      - alert: LeaderFlaps
+        expr: |
+          sum by (job, quorumlock_election_name) (
+            increase(clamp_min(quorumlock_election_terms_total - 1, 0)[30m:1m])
+          ) >= 4
+        labels: { severity: ticket }
+        annotations:
+          summary: "The same replicas keep winning and losing the lease of {{ $labels.quorumlock_election_name }}"
+          description: >-
+            Each change can cost a tick. Find `lock lost` in the log, which names the cause, such
+            as a stalled process or slow nodes. If stalls are expected, raise WithLeaseTTL.
+            Calls of Resign count too.
 
       # The first part names a service whose status.Metrics stopped reporting within the last day.
       # The second part has no time limit, but matches only if no service reports at all.

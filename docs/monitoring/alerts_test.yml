@@ -335,7 +335,7 @@ tests:
           - exp_labels: { severity: ticket, job: shop }
             exp_annotations:
               summary: "If one more Redis node fails, locks and ticks will lose their quorum"
-              description: "`quorumlock nodes` shows which node does not vote, and why. Restore that node, and restart no other until it votes."
+              description: "`quorumlock nodes` shows which node does not vote, and why. Restore that node, and restart no other until it has voted for 10 s."
       - eval_time: 25m
         alertname: NoQuorum
         exp_alerts:
@@ -381,7 +381,7 @@ tests:
           - exp_labels: { severity: ticket, job: shop }
             exp_annotations:
               summary: "If one more Redis node fails, locks and ticks will lose their quorum"
-              description: "`quorumlock nodes` shows which node does not vote, and why. Restore that node, and restart no other until it votes."
+              description: "`quorumlock nodes` shows which node does not vote, and why. Restore that node, and restart no other until it has voted for 10 s."
 
   - name: the replicas of one service stop in turn
     interval: 1m
@@ -578,3 +578,67 @@ tests:
             exp_annotations:
               summary: "-a\nb has not succeeded for at least 3 ticks in a row"
               description: "Read the errors with `quorumlock history -- '-a\nb'`. To stop the job until it is fixed, `quorumlock pause -- '-a\nb' REASON`. See docs/on-call.md#a-job-fails."
+
+  - name: a stray leader raises NoLeader alone; a killed leader and an outage do not raise it
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_node_votes{job="stray",instance="a",server_address="1"}', values: '1x20' }
+      - { series: 'quorumlock_quorum_size{job="stray",instance="a"}', values: '1x20' }
+      - { series: 'quorumlock_election_leading{job="stray",instance="a",quorumlock_election_name="cron"}', values: '0x10 1x9' }
+      - { series: 'quorumlock_election_leader_idle{job="stray",instance="a",quorumlock_election_name="cron"}', values: '1x10 0x9' }
+      - { series: 'quorumlock_election_leading{job="stray",instance="a",quorumlock_election_name="other"}', values: '1x20' }
+      - { series: 'quorumlock_node_votes{job="killed",instance="a",server_address="1"}', values: '1x20' }
+      - { series: 'quorumlock_quorum_size{job="killed",instance="a"}', values: '1x20' }
+      - { series: 'quorumlock_election_leading{job="killed",instance="a",quorumlock_election_name="cron"}', values: '0x8 1x11' }
+      - { series: 'quorumlock_election_leading{job="killed",instance="b",quorumlock_election_name="cron"}', values: '1x6 stale' }
+      - { series: 'quorumlock_node_votes{job="outage",instance="a",server_address="1"}', values: '0x10 1x9' }
+      - { series: 'quorumlock_quorum_size{job="outage",instance="a"}', values: '1x20' }
+      - { series: 'quorumlock_election_leading{job="outage",instance="a",quorumlock_election_name="cron"}', values: '0x12 1x7' }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: NoLeader, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: NoLeader
+        exp_alerts:
+          - exp_labels: { severity: page, job: stray, quorumlock_election_name: cron }
+            exp_annotations:
+              summary: "No scraped replica leads cron, so its jobs may not run"
+              description: "The status page and `quorumlock jobs` name the leader. If that is a stray process, such as a migration, stop it. If it is a replica, let Prometheus scrape it. If there is none, check that the replicas have not closed their Elector. See docs/elector.md#if-jobs-do-not-run."
+      - { eval_time: 8m, alertname: LeaderIdle, exp_alerts: [] }
+      - { eval_time: 12m, alertname: NoLeader, exp_alerts: [] }
+
+  - name: a leader that stays idle raises one alert, also beside a new standby
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_election_leading{job="shop",instance="a",quorumlock_election_name="cron"}', values: '1x20' }
+      - { series: 'quorumlock_election_leader_idle{job="shop",instance="b",quorumlock_election_name="cron"}', values: '1x10 0x9' }
+      - { series: 'quorumlock_election_leader_idle{job="shop",instance="c",quorumlock_election_name="cron"}', values: '1x10 0x9' }
+      - { series: 'quorumlock_election_leader_idle{job="shop",instance="d",quorumlock_election_name="cron"}', values: '_x6 0x14' }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: LeaderIdle, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: LeaderIdle
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: shop, quorumlock_election_name: cron }
+            exp_annotations:
+              summary: "The leader of cron starts no job, although jobs were due on a standby"
+              description: "That is harmless if the leader has used up WithLimitedRuns, or waits for a long run, as in singleton mode or with WithIntervalFromCompletion. Otherwise check that it has called Start and has the same jobs. If you stop its process, a standby takes over. See docs/elector.md#if-jobs-do-not-run."
+      - { eval_time: 11m, alertname: LeaderIdle, exp_alerts: [] }
+
+  - name: repeated terms raise LeaderFlaps; deploys under the same names and two outages do not
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_election_terms_total{job="shop",instance="a",quorumlock_election_name="cron"}', values: '1x3 2x3 3x3 4x48' }
+      - { series: 'quorumlock_election_terms_total{job="shop",instance="b",quorumlock_election_name="cron"}', values: '0x1 1x3 2x3 3x50' }
+      - { series: 'quorumlock_election_terms_total{job="deploys",instance="a",quorumlock_election_name="cron"}', values: '7 0 1 0 1 0 1 0 1 0 1x50' }
+      - { series: 'quorumlock_election_terms_total{job="deploys",instance="b",quorumlock_election_name="cron"}', values: '0 1 0 1 0 1 0 1 0 1 0x50' }
+      - { series: 'quorumlock_election_terms_total{job="outages",instance="a",quorumlock_election_name="cron"}', values: '1x3 2x3 3x52' }
+    alert_rule_test:
+      - { eval_time: 7m, alertname: LeaderFlaps, exp_alerts: [] }
+      - eval_time: 15m
+        alertname: LeaderFlaps
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: shop, quorumlock_election_name: cron }
+            exp_annotations:
+              summary: "The same replicas keep winning and losing the lease of cron"
+              description: "Each change can cost a tick. Find `lock lost` in the log, which names the cause, such as a stalled process or slow nodes. If stalls are expected, raise WithLeaseTTL. Calls of Resign count too."
+      - { eval_time: 45m, alertname: LeaderFlaps, exp_alerts: [] }

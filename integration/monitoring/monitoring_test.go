@@ -45,7 +45,7 @@ func TestWithPrometheus(t *testing.T) {
 	shop.add(t, "paused", gocron.DurationJob(time.Second), fail)
 	shop.add(t, "billing", gocron.DurationJob(time.Minute),
 		func(context.Context, schedule.Tick) error { return nil }, schedule.WithExactlyOnce())
-	p := startPrometheus(t, map[string]*service{"shop": shop, "mail": mail, "moved": moved})
+	p := startPrometheus(t, shop.config("shop"), mail.config("mail"), moved.config("moved"))
 
 	p.await(t, `quorumlock_job_failures{quorumlock_job_name="paused"} >= 3`)
 	must(t, schedule.Pause(t.Context(), shop.client, "paused", "it fails"))
@@ -65,7 +65,7 @@ func TestWithPrometheus(t *testing.T) {
 		p.await(t, `count(ALERTS{alertstate="firing",severity="page",job="shop"}) == 2`)
 	})
 	t.Run("an unsafe list of nodes raises an alert", func(t *testing.T) {
-		p.await(t, `count(quorumlock_unsafe_node_list{job="moved",quorumlock_client="stray"}) == 2`)
+		p.await(t, `count(quorumlock_unsafe_node_list{job="moved",quorumlock_client="stray"}) == 3`)
 		p.await(t, firing("UnsafeNodeList", "moved", ""))
 	})
 	t.Run("a manual run resolves the alert", func(t *testing.T) {
@@ -77,7 +77,7 @@ func TestWithPrometheus(t *testing.T) {
 		// This is the record of a primary that has restarted without its two Redis replicas.
 		_, err := moved.nodes[2].Do(t.Context(), "HSET", "ql:node", "servers", "earlier 3")
 		must(t, err)
-		p.await(t, `count(quorumlock_node_replica_wait_seconds{quorumlock_remedy=~"follow .*"}) == 2`)
+		p.await(t, `count(quorumlock_node_replica_wait_seconds{quorumlock_remedy=~"follow .*"}) == 3`)
 	})
 	t.Run("promtool accepts the metrics", func(t *testing.T) { lint(t, shop); lint(t, mail) })
 	t.Run("all names in the files exist", func(t *testing.T) { checkNames(t, shop, moved) })
@@ -90,7 +90,7 @@ func firing(alert, service, job string) string {
 }
 
 func scrape(t *testing.T, s *service) (pages [][]byte) {
-	for _, path := range []string{"/metrics", "/otel"} {
+	for _, path := range []string{"/metrics", "/otel", "/elector"} {
 		page, err := get("http://" + s.addr + path)
 		must(t, err)
 		pages = append(pages, page)

@@ -16,7 +16,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/missing"
 )
 
-// timeout bounds every wait. The longest alert delay under test is "for: 1m".
+// timeout bounds every wait. The longest alert delay under test is "for: 2m".
 const timeout = 4 * time.Minute
 
 const configHead = `
@@ -29,7 +29,12 @@ const configOfService = `
     static_configs:
       - targets: [%[2]q]
       - targets: [%[2]q]
-        labels: { __metrics_path__: /otel, source: otel }`
+        labels: { __metrics_path__: /otel, source: otel }
+      - targets: [%[2]q]
+        labels: { __metrics_path__: /elector, source: elector }`
+
+// config returns an element of scrape_configs, with the name as the label "job".
+func (s *service) config(name string) string { return fmt.Sprintf(configOfService, name, s.addr) }
 
 // A prometheus is a real Prometheus process that evaluates the shipped alert rules.
 type prometheus struct {
@@ -45,14 +50,14 @@ func require(t *testing.T, program string) {
 	}
 }
 
-// startPrometheus scrapes the services, each with its name as the label "job".
-func startPrometheus(t *testing.T, services map[string]*service) *prometheus {
+// startPrometheus takes the elements of scrape_configs.
+func startPrometheus(t *testing.T, services ...string) *prometheus {
 	t.Helper()
 	rules, err := filepath.Abs(rulesFile)
 	must(t, err)
 	config := fmt.Appendf(nil, configHead, rules)
-	for name, s := range services {
-		config = fmt.Appendf(config, configOfService, name, s.addr)
+	for _, s := range services {
+		config = append(config, s...)
 	}
 	dir := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(dir, "config.yml"), config, 0o600))

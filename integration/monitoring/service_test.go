@@ -24,8 +24,8 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
-// A service is one replica on three real nodes. It serves status.Metrics at /metrics, and what
-// OpenTelemetry exports at /otel.
+// A service is one replica on three real nodes. It serves status.Metrics at /metrics, what
+// OpenTelemetry exports at /otel, and the metrics of an Elector at /elector.
 type service struct {
 	addr      string
 	nodes     redisproc.Nodes
@@ -59,6 +59,7 @@ func startService(t *testing.T, restartGuard bool) *service {
 	mux := http.NewServeMux()
 	mux.Handle("/metrics", status.Metrics(s.scheduler))
 	mux.Handle("/otel", exported)
+	mux.Handle("/elector", status.ForElector(startElector(t, s.client)).Metrics())
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	s.addr = server.Listener.Addr().String()
