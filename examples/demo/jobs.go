@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
 // A job is one scheduled job of the demo. Its runs do nothing but wait.
@@ -68,13 +70,17 @@ func startShared(locker *schedule.Locker, d *recorder) (stop func() error, err e
 	return scheduler.Shutdown, nil
 }
 
-// startElected starts newsletter on plain gocron, where only the leader runs it.
-func startElected(client *redlock.Client, d *recorder) (stop func() error, err error) {
+// startElected starts newsletter on plain gocron, where only the leader runs it. It adds the page
+// of the election to pages.
+func startElected(
+	client *redlock.Client, d *recorder, pages *http.ServeMux,
+) (stop func() error, err error) {
 	elector, err := schedule.NewElector(client, "cron",
 		schedule.WithTakeover(takeoverLimit), schedule.WithOnChange(d.writeRole))
 	if err != nil {
 		return nil, err
 	}
+	pages.Handle("GET /leader", status.ForElector(elector).Page(status.WithTitle(title)))
 	scheduler, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
 	if err != nil {
 		return nil, errors.Join(err, elector.Close())

@@ -23,6 +23,9 @@ import (
 // replicaMode is the first argument of a process that is a replica.
 const replicaMode = "replica"
 
+// title names the service on the library's pages.
+const title = "billing demo"
+
 // ttl is short, so that the demo recovers quickly from a fault.
 const ttl = 2 * time.Second
 
@@ -70,7 +73,10 @@ func serve(ctx context.Context, name string, store remoteStore, addrs []string) 
 	if err != nil {
 		return err
 	}
-	page, err := listen(statusPage(locker, d))
+	pages := http.NewServeMux()
+	pages.Handle("/", statusPage(locker, d))
+	pages.HandleFunc("/leader", awaitElector) // until startElected adds its more specific pattern
+	page, err := listen(pages)
 	if err != nil {
 		return err
 	}
@@ -85,7 +91,7 @@ func serve(ctx context.Context, name string, store remoteStore, addrs []string) 
 	if err != nil {
 		return err
 	}
-	stopElected, err := startElected(client, d)
+	stopElected, err := startElected(client, d, pages)
 	if err != nil {
 		return errors.Join(err, stopShared())
 	}
@@ -100,7 +106,7 @@ func serve(ctx context.Context, name string, store remoteStore, addrs []string) 
 
 // statusPage returns the library's page, which records the use of its buttons for the verdict.
 func statusPage(locker *schedule.Locker, d *recorder) http.Handler {
-	return status.ForLocker(locker).Page(status.WithTitle("billing demo"),
+	return status.ForLocker(locker).Page(status.WithTitle(title),
 		status.WithControls(func(r *http.Request, action, job string) bool {
 			if r.Method == http.MethodPost {
 				d.write(record{Kind: "action", Job: job})
@@ -109,6 +115,12 @@ func statusPage(locker *schedule.Locker, d *recorder) http.Handler {
 			// because the Locker does not have that job.
 			return action != "skip" && action != "forget"
 		}))
+}
+
+// awaitElector makes the browser try again, because the replica has no Elector yet.
+func awaitElector(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Refresh", "1")
+	http.Error(w, "waiting for the replica to join the election", http.StatusServiceUnavailable)
 }
 
 func newClient(name string, addrs []string) (*redlock.Client, error) {

@@ -46,6 +46,7 @@ func site(f *feed, b *buttons, manual bool) http.Handler {
 	page := http.StripPrefix("/jobs", newBalancer(s))
 	mux.Handle("GET /jobs/", page)
 	mux.Handle("POST /jobs/", page) // the page itself rejects cross-site requests
+	mux.Handle("GET /leader", newBalancer(s))
 	mux.Handle("GET /ui/", http.FileServerFS(ui))
 	mux.Handle("GET /feed", f)
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {

@@ -1,10 +1,13 @@
 // Command elector is an ordinary gocron program whose job runs on only one replica: the leader that
-// a majority of three Redis servers has elected. Start it several times.
+// a majority of three Redis servers has elected. Start it several times. Each replica logs the
+// address of its status page.
 package main
 
 import (
 	"context"
 	"log"
+	"net"
+	"net/http"
 	"os"
 	"os/signal"
 	"syscall"
@@ -14,6 +17,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
 func main() {
@@ -29,6 +33,14 @@ func main() {
 		gocron.NewTask(func() { log.Print("sending the newsletter") })))
 	scheduler.Start()
 	log.Print("started")
+
+	handlers := status.ForElector(elector) // they have no login: use an internal port
+	http.Handle("/leader", handlers.Page())
+	http.Handle("/metrics", handlers.Metrics())
+	http.Handle("/healthz", handlers.Health())
+	listener := must(net.Listen("tcp", "127.0.0.1:0")) // a free port for each replica
+	log.Printf("the status page is at http://%s/leader", listener.Addr())
+	go func() { log.Print(http.Serve(listener, nil)) }()
 
 	<-ctx.Done()
 	_ = elector.Close() // first, so that another replica leads while the last runs finish
