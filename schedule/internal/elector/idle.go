@@ -87,8 +87,8 @@ func (w *idleWarner) warn(r *takeover.IdleReport) {
 		"since", time.Unix(0, int64(r.Since)).UTC(), "until", time.Unix(0, int64(r.Until)).UTC(),
 		"advice", "no action is needed if the leader has used up WithLimitedRuns, or waits for a"+
 			" long run, as in singleton mode or with WithIntervalFromCompletion; otherwise check"+
-			" that the leader has called Start and has the same jobs; close an Elector before"+
-			" StopJobs; RunNow does nothing on a standby")
+			" that the leader has called Start and has the same jobs; StopJobs does not give up"+
+			" the lease; RunNow does nothing on a standby")
 }
 
 // readMarks returns what each node that answers has stored about the election.

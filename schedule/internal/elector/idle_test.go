@@ -176,6 +176,7 @@ func TestAnIntervalSurvivesDeploysOnlyWithACommonStartTime(t *testing.T) {
 			time.Sleep(45 * time.Second)
 			next := e.join()
 			e.ok(old.Close())
+			e.ok(old.StopJobs())
 			old = next
 		}
 	}

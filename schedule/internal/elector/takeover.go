@@ -45,6 +45,11 @@ type tickWaits struct {
 // start starts the workers, which end with ctx or the client.
 func (w *tickWaits) start(ctx context.Context) {
 	e := w.elector
+	if e.access.Unguarded {
+		e.access.Logger.Warn("schedule: WithTakeover takes over no tick without the restart guard",
+			"name", e.name, "advice", "remove DisableRestartGuard; in a test, call the client's Admit"+
+				" to skip the wait of a new Redis")
+	}
 	w.wake = make(chan struct{}, 1)
 	w.stepped = make(chan struct{})
 	w.tracker = takeover.NewTracker(e.access.Engine.Nodes(), e.guard, w.limit, e.access.Clock.Now())
@@ -119,7 +124,9 @@ func (w *tickWaits) yields(lock *redlock.Lock) bool {
 func (w *tickWaits) mayRun(ctx context.Context, asked clock.Reading) error {
 	call := w.begin(ctx, asked)
 	if call == nil {
-		return w.elector.newError(redlock.ErrClosed, quorum.Confirmation{})
+		err := w.elector.newError(redlock.ErrClosed, quorum.Confirmation{})
+		w.elector.logAnswer("", asked, err)
+		return err
 	}
 	defer w.workers.Done()
 	verdict, err := w.await(ctx, call)

@@ -382,7 +382,7 @@ func TestAHandoverKeepsWhatItKeepsWithoutTakeover(t *testing.T) {
 		standby := e.join()
 		_, err := standby.Update(standby.Jobs()[0].ID(), e.when(),
 			gocron.NewTask(func() { e.runs.Add(1) }))
-		e.ok(errors.Join(err, leader.Close()))
+		e.ok(errors.Join(err, leader.Close(), leader.StopJobs()))
 		e.sleepUntil(70 * time.Second)
 		e.want(2, "")
 	})

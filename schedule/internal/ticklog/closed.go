@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// exitTime is how long a program that exits may take from closing its client to the end of its
-// scheduler. It is gocron's default stop timeout.
-const exitTime = 10 * time.Second
+// ExitTime is how long a program that exits may take from closing its client or Elector to the end
+// of its scheduler. It is gocron's default stop timeout.
+const ExitTime = 10 * time.Second
 
 // A closedWarning warns once of a scheduler that outlives its client. The zero value is ready.
 type closedWarning struct {
@@ -17,14 +17,14 @@ type closedWarning struct {
 	canceled bool
 }
 
-// arm is called when a tick has met the closed client. The warning follows after exitTime.
+// arm is called when a tick has met the closed client. The warning follows after ExitTime.
 func (w *closedWarning) arm(logger *slog.Logger) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.timer != nil || w.canceled {
 		return
 	}
-	w.timer = time.AfterFunc(exitTime, func() {
+	w.timer = time.AfterFunc(ExitTime, func() {
 		logger.Warn("schedule: the client is closed, so no job runs on this replica",
 			"advice", "call the client's Close only after the scheduler's Shutdown: look for a defer"+
 				" in a function that has returned")
