@@ -115,6 +115,14 @@ func (b *binding) load(jobs []gocron.Job) (long []string) {
 
 // warnOfLongIntervals logs the jobs that load has returned. b.mu must not be held, because a logger
 // may block.
+//
+// gocron counts an interval from the start of each replica. The Locker divides time into intervals
+// since the Unix epoch, and allows one run in each, on the replica whose timer fires first. So an
+// hourly job that is due at 12:50 loses that run in two cases:
+//
+//   - A deploy at 12:40 restarts the timers, and moves the run to 13:40.
+//   - A single Redis restarts at 12:10. A run needs most nodes to have kept their data since its
+//     interval began.
 func (b *binding) warnOfLongIntervals(long []string) {
 	if len(long) == 0 {
 		return

@@ -26,7 +26,8 @@
 //   - The new leader ran this job in an earlier term, and another leader has since run only other
 //     jobs, or Redis has lost its marks. The call may then be for an old tick in gocron's queue.
 //   - The old leader's clock was set back shortly before its last run.
-//   - The tick was due during a restart of Redis that outlasted the lease.
+//   - The tick was due during a restart of Redis that outlasted the lease. After a shorter one, the
+//     limit must exceed the downtime plus MaxTTL.
 //   - The tick was due within 13 s after a failover, when the old primary may still have voted.
 //   - The nodes cannot show that they have kept their data: nodes are joining, the restart guard is
 //     off, or Redis refuses INFO or may have evicted the mark.
@@ -35,6 +36,10 @@
 // over a minute ahead, or if it was set back on a leader without the option. A returning leader can
 // repeat a queued tick if it never saw the leader in between, and the nodes have lost that leader's
 // mark. Refusing on a loss of data alone would cost even a single replica its queued ticks.
+//
+// Only calls in the first 250 ms of a second wait, because crontabs and times of day are due on whole
+// seconds. WithStartImmediately and an interval without a common start time are due at another time
+// on each replica. If that is early in a second, the call waits too, and can add a run.
 //
 // A job is known only by its context, which Update replaces. A tick that stays in a singleton's
 // queue across an Update therefore looks new. Doubting every new job after one has ended would cost

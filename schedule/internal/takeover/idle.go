@@ -25,6 +25,9 @@ const (
 //     The leader may have started other jobs in between.
 //   - The leader has started nothing for twice the longest time between two of the job's calls.
 //
+// For ticks at 09:00 and 09:01, the first case gives a warning by 09:01:30. A crontab with pauses,
+// such as for the night, needs three ticks until the standby has seen one whole pause.
+//
 // The marks do not show why. A stopped scheduler looks like a singleton that skips ticks during a
 // long run, and the latter recurs. So after an idle period from 09:00 to 09:03, the job's next one
 // is reported only when it has lasted more than six minutes.
