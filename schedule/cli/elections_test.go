@@ -66,6 +66,42 @@ func TestAnElectionShowsItsLeader(t *testing.T) {
 	})
 }
 
+func TestWatchFollowsTheLeader(t *testing.T) {
+	withNodes(t, func(s *service) {
+		leader := s.elect("web-1")
+		s.elect("web-2")
+		time.AfterFunc(2100*time.Millisecond, func() { _ = leader.Close() })
+		got := s.call("watch", "cron", "-for=5s")
+		got.want(s.T, exitOK, "led by web-1", "leader     election cron: led by web-2")
+		got.lacks(s.T, "free")
+		s.call("watch", "cron", "-for=1s", "-json").want(s.T, exitOK, `"leader":"web-2"`)
+	})
+}
+
+func TestFreeSaysHowToEndALease(t *testing.T) {
+	withNodes(t, func(s *service) {
+		s.elect("web-1")
+		const remedy = "stop the leader's process"
+		got := s.call("free", "cron")
+		got.want(s.T, exitNotHeld, remedy)
+		if strings.Contains(got.errors, keyspace.Lease) {
+			s.Errorf("got %q, want no name that free refuses", got.errors)
+		}
+		s.call("free", "ql:lead:cron").want(s.T, exitUsage, remedy)
+	})
+}
+
+func TestAnActionSaysThatAnElectorIgnoresIt(t *testing.T) {
+	withService(t, func(s *service) {
+		s.call("pause", "report").lacks(s.T, "Elector")
+		s.elect("web-2")
+		s.call("pause", "report").want(s.T, exitOK, "an Elector ignores pause")
+		for _, action := range []string{"pause", "run", "cancel"} {
+			s.call(action, "newsletter").want(s.T, exitOther, "an Elector ignores "+action)
+		}
+	})
+}
+
 func TestAnElectionBesideAJobAndALock(t *testing.T) {
 	withService(t, func(s *service) {
 		s.elect("web-2")

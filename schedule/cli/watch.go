@@ -13,6 +13,39 @@ type snapshot struct {
 	at     time.Time
 	status redlock.Status
 	err    error
+
+	election *election // of the same name; nil unless there is one, and the lock is free
+}
+
+func readSnapshot(ctx context.Context, c *redlock.Client, name string) *snapshot {
+	s := &snapshot{}
+	s.status, s.err = inspectLock(ctx, c, name)
+	s.at = time.Now()
+	if s.isFree() {
+		s.election = findElection(ctx, c, name)
+	}
+	return s
+}
+
+func (s *snapshot) isFree() bool { return s.err == nil && s.status.Holder == "" }
+
+// leader describes the leader, or returns "" without an election.
+func (s *snapshot) leader() string {
+	if s.election == nil {
+		return ""
+	}
+	return s.election.describeLeader()
+}
+
+// describe leaves out an unused lock beside an election, as inspect does.
+func (s *snapshot) describe() string {
+	switch {
+	case s.election == nil:
+		return describe(s.status, s.err)
+	case isUsed(s.status):
+		return describe(s.status, s.err) + "; " + s.election.describe()
+	}
+	return s.election.describe()
 }
 
 // renewalThreshold is how much the remaining time must grow between two snapshots to count as a
@@ -39,6 +72,8 @@ func (s *snapshot) event(before *snapshot) string {
 		return "votes"
 	case s.status.Holder != "" && s.status.Remaining-before.status.Remaining > renewalThreshold:
 		return "renewed"
+	case s.election != nil && s.leader() != before.leader():
+		return "leader"
 	}
 	return ""
 }
@@ -60,12 +95,11 @@ func (t *tool) watch(ctx context.Context) error {
 	ticker := time.NewTicker(t.interval)
 	defer ticker.Stop()
 	for before := (*snapshot)(nil); ; {
-		now, poll := &snapshot{}, ctx
+		poll := ctx
 		if before == nil {
 			poll = first
 		}
-		now.status, now.err = inspectLock(poll, c, t.args[0])
-		now.at = time.Now()
+		now := readSnapshot(poll, c, t.args[0])
 		switch {
 		case poll.Err() != nil:
 			return nil
@@ -75,10 +109,8 @@ func (t *tool) watch(ctx context.Context) error {
 		if event := now.event(before); event != "" {
 			t.show(now, event)
 		}
-		if before == nil && now.err == nil && now.status.Holder == "" {
-			if hint := t.nameHint(poll, c, t.args[0]); hint != "" {
-				t.out.text("%s\n", hint)
-			}
+		if before == nil && now.isFree() {
+			t.showOtherLocks(poll, c, now)
 		}
 		if t.out.err != nil {
 			return nil // run reports it
@@ -92,14 +124,27 @@ func (t *tool) watch(ctx context.Context) error {
 	}
 }
 
+// showOtherLocks points to the locks of an election and a job that have the name of a free lock.
+func (t *tool) showOtherLocks(ctx context.Context, c *redlock.Client, s *snapshot) {
+	if s.election != nil {
+		t.out.text("To see each renewal of its lease: %s\n", t.suggest("watch", s.election.Lease.Name))
+	}
+	if hint := t.jobHint(ctx, c, s.status.Name); hint != "" {
+		t.out.text("%s\n", hint)
+	}
+}
+
 // show prints one change.
 func (t *tool) show(s *snapshot, event string) {
 	at := s.at.UTC().Format("2006-01-02T15:04:05.000Z")
 	line := statusLineOf(s.status, s.err)
 	line.Time = at
 	line.Event = event
+	if s.election != nil {
+		line.Election = s.election.line()
+	}
 	t.out.object(line)
-	t.out.text("%s  %-9s  %s\n", at, event, describe(s.status, s.err))
+	t.out.text("%s  %-9s  %s\n", at, event, s.describe())
 	if s.err != nil {
 		t.out.text("%s  %-9s  %s\n", at, "", printable(fmt.Sprint(s.err)))
 	}
