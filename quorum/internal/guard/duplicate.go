@@ -1,0 +1,70 @@
+package guard
+
+import (
+	"context"
+	"errors"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+)
+
+// An address can come to lead to the server of another node, for example while an IP address is
+// reused. Its node is then a duplicate, and this file keeps that server from counting twice.
+
+// ErrDuplicate is the refusal of a node whose address leads to the server of another node.
+var ErrDuplicate = errors.New("not usable: it is the same server")
+
+// hasOtherNodes reports whether the client has more nodes than this one.
+func (g *Guard) hasOtherNodes() bool { return len(g.info.owners.nodes) > 1 }
+
+// recheckDuplicate reads the information of a known duplicate again, as often as the backoff
+// allows. Otherwise a client that asks for no votes would not notice that the address is back.
+func (g *Guard) recheckDuplicate(ctx context.Context) error {
+	if g.info.duplicate.Load() == nil || g.backoff.refusalErr() != nil {
+		return nil
+	}
+	_, refusal, err := g.describeAgain(ctx)
+	if err == nil {
+		g.backoff.update(refusal)
+	}
+	return err
+}
+
+// discardIfDuplicate replaces all replies of a known duplicate with its refusal, because reads,
+// releases and the writes of operators are counted too. It marks no call as void: the key of a void
+// vote is deleted, but here it may be the other node's valid vote.
+func (g *Guard) discardIfDuplicate(batch *redisnode.Batch) {
+	refusal := g.info.duplicate.Load()
+	if refusal == nil {
+		return
+	}
+	for i := range batch.Calls {
+		if c := &batch.Calls[i]; c.Err == nil {
+			c.Reply = ""
+			c.Err = *refusal
+		}
+	}
+}
+
+// checkOwnServer returns a refusal unless the dataset with this ID is on the node's own server. It
+// sends nothing if the cached information shows that. Without INFO, nothing can be checked.
+func (g *Guard) checkOwnServer(ctx context.Context, id string) (refusal, err error) {
+	if !g.hasOtherNodes() || id == "" || id == noInfoID || g.info.showsOwn(id) {
+		return nil, nil
+	}
+	_, refusal, err = g.describeAgain(ctx)
+	if refusal == nil && err == nil && !g.info.showsOwn(id) {
+		refusal = errDatasetChanged // the address leads to more than one server
+	}
+	return refusal, err
+}
+
+// showsOwn reports whether the cached information has the dataset with this ID on a server that no
+// other node owns.
+func (s *serverInfo) showsOwn(id string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	replID, runID := s.details.Identity, s.details.RunID
+	hasNoID := id == redisnode.NoIdentity || replID == "" && runID == "" && !s.stale
+	matches := id == replID || id == runID || hasNoID
+	return s.known && matches && s.refusal == nil && !s.owners.isTaken(s.index, runID)
+}
