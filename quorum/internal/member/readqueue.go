@@ -238,13 +238,9 @@ func (q *readQueue) deliver(b *sentBatch, weight int, err error) {
 	defer m.mu.Unlock()
 	q.batches = slices.DeleteFunc(q.batches, func(other *sentBatch) bool { return other == b })
 	for i, r := range b.requests {
-		a := Answer{Reply: b.batch.Calls[i].Reply, Err: b.batch.Calls[i].Err}
-		if err != nil && a.Reply == "" {
-			a.Err = err
-		}
 		if !r.answered {
 			r.answered = true
-			r.to.Receive(r, a)
+			r.to.Receive(r, answerOf(&b.batch.Calls[i], err))
 		}
 	}
 	took := now.Sub(b.sentAt)
