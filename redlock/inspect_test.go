@@ -385,3 +385,20 @@ func TestLoggingAClientOrALock(t *testing.T) {
 		t.Errorf("got %q for nil and zero values", got)
 	}
 }
+
+func TestInspectDoesNotCallALockFreeAcrossABrokenLink(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		holder, reader := f.user(redlock.Config{}), f.user(redlock.Config{})
+		holder.cut(0)
+		reader.cut(2)
+		f.mustLock(holder, "held")
+		_, err := reader.Inspect(f.Context(), "held")
+		f.wantErr(err, redlock.ErrNoQuorum)
+		if want := "the holder is unknown"; !strings.Contains(fmt.Sprint(err), want) {
+			f.Errorf("got %v, want %q", err, want)
+		}
+		_, err = reader.Inspect(f.Context(), "free")
+		f.wantErr(err)
+	})
+}

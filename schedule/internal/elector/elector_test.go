@@ -635,3 +635,18 @@ func TestResignDoesNotWaitForAStall(t *testing.T) {
 		}
 	})
 }
+
+func TestTheLeaderIsUnknownAcrossABrokenLink(t *testing.T) {
+	t.Parallel()
+	inElection(t, "on a standby", func(e *election) {
+		e.nodes.Node(0).Cut()
+		leader := e.join()
+		e.nodes.Node(0).Heal()
+		e.nodes.Node(0).Cut(leader.client)
+		standby := e.join()
+		e.nodes.Node(2).Cut(standby.client)
+		if _, err := standby.Leader(e.Context()); !errors.Is(err, redlock.ErrNoQuorum) {
+			e.Errorf("got %v, want ErrNoQuorum", err)
+		}
+	})
+}
