@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/quorumlock/quorumlock/quorum"
 )
@@ -15,6 +16,9 @@ import (
 //
 // The contexts of held locks end with the cause ErrClosed, and waiting calls return that error.
 // Your own go-redis clients stay open.
+//
+// Close does not wait for the work under a lock, so the next holder can overlap it. Let each Do
+// return first; otherwise the log warns.
 func (c *Client) Close() error {
 	if !c.initialized() {
 		return nil
@@ -81,6 +85,7 @@ func (c *Client) close(ctx context.Context) error {
 			held = append(held, hold)
 		}
 	}
+	c.calls.Go(func() { c.logWorkInProgress(held) }) // a blocked log must not delay the releases
 	errs := []error{c.releaseAll(ctx, held)}
 	// Calls in flight finish within this time, unless one of Config.Redis blocks for longer.
 	ctx, cancel := context.WithTimeout(ctx, 4*c.engine.NodeTimeout())
@@ -93,6 +98,26 @@ func (c *Client) close(ctx context.Context) error {
 	}
 	errs = append(errs, c.engine.Close(ctx))
 	return errors.Join(errs...)
+}
+
+// maxLoggedNames limits the names in a warning about many locks.
+const maxLoggedNames = 10
+
+// logWorkInProgress warns if Close releases locks whose Do has not returned.
+func (c *Client) logWorkInProgress(held []closedHold) {
+	var names []string
+	for _, h := range held {
+		if h.inUse {
+			names = append(names, h.event.Name)
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+	slices.Sort(names)
+	c.log.Warn("redlock: client closed during Do; the next holder may overlap its work, so wait for"+
+		" Do to return before Close", "locks", len(names),
+		"names", names[:min(len(names), maxLoggedNames)])
 }
 
 // closeWindow is the number of releases that Close keeps in flight. Without a limit, most releases
@@ -183,6 +208,7 @@ func (c *Client) releaseEach(
 type closedHold struct {
 	hold  *quorum.Hold
 	event Event // for Observer.Freed
+	inUse bool  // see Lock.inUse
 }
 
 // endOnClose ends a lock because its client is closed, and returns the keys to release. It returns
@@ -194,6 +220,6 @@ func (l *Lock) endOnClose() (closedHold, bool) {
 		return closedHold{}, false
 	}
 	l.finish(closed, &RoundError{Op: "hold", Name: l.name, kinds: []error{ErrClosed}})
-	return closedHold{hold: l.hold, event: Event{Name: l.name, Token: l.fencing,
+	return closedHold{hold: l.hold, inUse: l.inUse, event: Event{Name: l.name, Token: l.fencing,
 		Held: l.client.clock.Now().Since(l.wonAt)}}, true
 }

@@ -47,6 +47,7 @@ func (c *Client) do(
 	}()
 	l.mu.Lock()
 	l.warnIfForgotten = false
+	l.inUse = true
 	held := l.deriveContext(ctx)
 	l.mu.Unlock()
 	return fn(held, l)

@@ -63,6 +63,7 @@ func doAll(
 		at, _ := slices.BinarySearch(sorted, name)
 		locks[i] = set.locks[at]
 	}
+	set.markInUse()
 	return fn(set, locks)
 }
 
@@ -118,6 +119,15 @@ func (s *lockSet) acquire(names []string, take takeFunc, opts []LockOption) erro
 		l.mu.Unlock()
 	}
 	return s.interruption()
+}
+
+// markInUse notes that the work under the locks begins.
+func (s *lockSet) markInUse() {
+	for _, l := range s.locks {
+		l.mu.Lock()
+		l.inUse = true
+		l.mu.Unlock()
+	}
 }
 
 // interruption returns the error of the first lock that was lost or closed, or nil.

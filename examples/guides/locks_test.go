@@ -133,6 +133,36 @@ func runAsLeader(ctx context.Context, client *redlock.Client,
 	return nil
 }
 
+// serveUntilCanceled closes the client only after the worker has stopped.
+func serveUntilCanceled(ctx context.Context, client *redlock.Client,
+	work func(context.Context, *redlock.Lock) error,
+) error {
+	stopped := make(chan error, 1)
+	go func() { stopped <- runAsLeader(ctx, client, work) }() // the loop above
+	<-ctx.Done()
+	err := <-stopped
+	return errors.Join(err, client.Close())
+}
+
+func TestALeaderKeepsItsLockWhileItStops(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var left time.Duration
+		work := func(_ context.Context, lock *redlock.Lock) error {
+			cancel()
+			time.Sleep(time.Second)
+			left = lock.Remaining()
+			return nil
+		}
+		check(t, serveUntilCanceled(ctx, newClient(t, redlocktest.Start(t, 3)), work))
+		if left <= 0 {
+			t.Error("the lock ended before the work")
+		}
+	})
+}
+
 func TestCallsOnAFreeAndOnAHeldLock(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
