@@ -201,6 +201,16 @@ func (e *RoundError) Unwrap() []error {
 	return all
 }
 
+// clone returns a copy for another caller, which may change its exported fields.
+func (e *RoundError) clone() *RoundError {
+	copied := *e
+	copied.Errs = nil
+	for _, err := range e.Errs {
+		copied.Errs = append(copied.Errs, new(*err))
+	}
+	return &copied
+}
+
 // roundDuration rounds a duration for display.
 func roundDuration(d time.Duration) time.Duration {
 	if d >= time.Second {

@@ -44,6 +44,15 @@ func (c *Client) noQuorumError(op, name string, f quorum.Failure) *RoundError {
 	return e
 }
 
+// heldBySelfError returns the error for the calls that were waiting when this client won l.
+func (c *Client) heldBySelfError(l *Lock) *RoundError {
+	e := c.roundError("lock", l.name, nil)
+	e.kinds = []error{ErrHeld}
+	e.Holder = c.cfg.Identity
+	e.Remaining = l.Remaining()
+	return e
+}
+
 // isQuarantined reports whether a node did not vote because it is new or has restarted.
 func isQuarantined(n quorum.NodeErr) bool {
 	var wait *WaitError

@@ -19,7 +19,8 @@ type Observer struct {
 	Node   func(NodeChange) // a node started to fail, or recovered
 }
 
-// A Round is one decided request to the nodes.
+// A Round is one decided request to the nodes. If several calls of TryLock share a request, each of
+// them reports a Round.
 type Round struct {
 	Op, Name     string // "lock", "extend", "unlock"
 	Votes, Nodes int

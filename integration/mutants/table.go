@@ -8,7 +8,8 @@ var All = slices.Concat(voteMutants, quorumMutants, memberMutants, guardMutants,
 	electorMutants, evictionMutants, sqlMutants, retryMutants, waitMutants, slotMutants,
 	requestMutants, controlMutants, protocolMutants, simMutants, clusterMutants, joiningMutants,
 	listsMutants, planMutants, sourceMutants, editMutants, rosterMutants, stallMutants, onceMutants,
-	historyMutants, recountMutants, repeatMutants, failoverMutants, unfiredMutants)
+	historyMutants, recountMutants, repeatMutants, failoverMutants, unfiredMutants, hotNameMutants,
+	countedMutants)
 
 // shortRun limits the lock simulation to 600 fixed schedules. It stops at the first that fails.
 var shortRun = []string{"QUORUMLOCK_SCHEDULES=600", "QUORUMLOCK_SEED=1"}
