@@ -34,7 +34,8 @@ func BuildIn(tb testing.TB, commit, module string, files ...string) (binary stri
 	}
 	dir := tb.TempDir()
 	root := run(tb, ".", "git", "rev-parse", "--show-toplevel")
-	run(tb, root, "git", "archive", "--output", filepath.Join(dir, "all.tar"), commit)
+	run(tb, root, "git", "-c", "core.autocrlf=false", "archive",
+		"--output", filepath.Join(dir, "all.tar"), commit)
 	run(tb, dir, "tar", "-xf", "all.tar")
 	dir = filepath.Join(dir, module)
 	if err := copyFiles(filepath.Join(dir, "program"), files); err != nil {
