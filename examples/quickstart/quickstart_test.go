@@ -11,11 +11,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/missing"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
@@ -192,9 +194,11 @@ func newUserEnv(t *testing.T, repository string) []string {
 		"protocol.allow", "never", "protocol.file.allow", "always")...)
 }
 
-// gitSettings converts pairs of git setting and value to environment variables.
+// gitSettings converts pairs of git setting and value to environment variables. They replace the
+// settings of the user and the system.
 func gitSettings(pairs ...string) []string {
-	env := []string{fmt.Sprintf("GIT_CONFIG_COUNT=%d", len(pairs)/2)}
+	env := []string{fmt.Sprintf("GIT_CONFIG_COUNT=%d", len(pairs)/2),
+		"GIT_CONFIG_GLOBAL=" + os.DevNull, "GIT_CONFIG_NOSYSTEM=1"}
 	for i := 0; i < len(pairs); i += 2 {
 		env = append(env, fmt.Sprintf("GIT_CONFIG_KEY_%d=%s", i/2, pairs[i]),
 			fmt.Sprintf("GIT_CONFIG_VALUE_%d=%s", i/2, pairs[i+1]))
@@ -202,21 +206,22 @@ func gitSettings(pairs ...string) []string {
 	return env
 }
 
-// commitWorkingTree creates a git repository from the working tree, including uncommitted changes.
+// commitWorkingTree creates a git repository from the working tree, which need not be a clone.
 func commitWorkingTree(t *testing.T, repository string) {
 	t.Helper()
-	if err := os.Mkdir(repository, 0o700); err != nil {
-		t.Fatal(err)
+	if _, err := exec.LookPath("git"); err != nil {
+		missing.Skip(t, err)
 	}
-	sh(t, filepath.Join("..", ".."), append(os.Environ(), "TO="+repository),
-		`git ls-files -z --cached --others --exclude-standard --deduplicate |
-			while IFS= read -r -d '' file; do [ ! -e "$file" ] || printf '%s\0' "$file"; done |
-			tar -c --null --files-from=- | tar -x -C "$TO"`)
-	// With a fixed date, the same files get the same module version, so the build cache applies.
 	author := gitSettings("user.name", "test", "user.email", "test@localhost")
-	sh(t, repository, append(os.Environ(), author...),
-		`export GIT_{AUTHOR,COMMITTER}_DATE=2020-01-01T00:00:00Z
-		git init -q && git add --all && git commit -q -m all`)
+	env := slices.Concat(os.Environ(), author, []string{"TO=" + repository})
+	// With a fixed date, the same files get the same module version, so the build cache applies.
+	sh(t, filepath.Join("..", ".."), env,
+		`unset GIT_DIR GIT_WORK_TREE GIT_INDEX_FILE # set if a git hook runs the tests
+		export GIT_{AUTHOR,COMMITTER}_DATE=2020-01-01T00:00:00Z
+		git init -q "$TO"
+		git --git-dir="$TO/.git" --work-tree=. add --all
+		git -C "$TO" commit -q -m all
+		git -C "$TO" checkout-index --all`)
 }
 
 func sh(t *testing.T, dir string, env []string, commands string) {
@@ -257,7 +262,7 @@ type process struct {
 func start(t *testing.T, moduleDir string, env []string, program string) *process {
 	t.Helper()
 	dir := t.TempDir()
-	sh(t, moduleDir, env, "cp go.mod go.sum "+dir)
+	sh(t, moduleDir, append(os.Environ(), "TO="+dir), `cp go.mod go.sum "$TO"`)
 	save(t, dir, program)
 	p := &process{cmd: exec.Command("go", "run", "."), lines: make(chan string, 1000)}
 	p.cmd.Dir, p.cmd.Env = dir, env
