@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/testing/hermetic"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -159,7 +160,7 @@ func TestValidConfigs(t *testing.T) {
 	for name, cfg := range map[string]redlock.Config{
 		"addresses alone": {Addrs: threeAddrs},
 		"every address form": {Addrs: []string{"localhost:1", "redis://u:p@127.0.0.1:2/3",
-			"rediss://127.0.0.1:3", "unix://" + t.TempDir() + "/missing.sock"}},
+			"rediss://127.0.0.1:3", "unix://" + hermetic.SocketPath(t)}},
 		"the user's own clients": {Clients: []*redis.Client{client}},
 		"a universal client":     {Redis: []redis.UniversalClient{client}},
 		"edges": {Addrs: threeAddrs, TTL: 12 * time.Second, MaxTTL: redlock.MaxTTL,

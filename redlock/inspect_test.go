@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/hermetic"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -319,7 +320,7 @@ func TestNodesShowNoPassword(t *testing.T) {
 	t.Parallel()
 	c, err := redlock.New(redlock.Config{
 		Addrs: []string{"redis://user:secret@127.0.0.1:1", "rediss://:secret@127.0.0.1:2/1",
-			"unix://u:secret@" + t.TempDir() + "/missing.sock"},
+			"unix://u:secret@" + hermetic.SocketPath(t)},
 		Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)

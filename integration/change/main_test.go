@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/quorumlock/quorumlock/internal/testing/hermetic"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
@@ -17,6 +18,7 @@ import (
 var binaries string
 
 func TestMain(m *testing.M) {
+	hermetic.UnsetCommandVariables()
 	// The scenes mostly wait, so by default all of them run at once.
 	err := flag.Set("test.parallel", "32")
 	if err == nil {

@@ -16,6 +16,7 @@ import (
 	_ "github.com/lib/pq"
 
 	"github.com/quorumlock/quorumlock/integration/internal/postgres"
+	"github.com/quorumlock/quorumlock/internal/testing/hermetic"
 	"github.com/quorumlock/quorumlock/internal/testing/missing"
 	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/schedule/sqlcheckpoint"
@@ -72,7 +73,7 @@ func startMariaDB(t *testing.T) server {
 	}
 	dir := t.TempDir()
 	must(t, os.Mkdir(filepath.Join(dir, "app"), 0o700)) // an empty database
-	socket, log := filepath.Join(dir, "socket"), filepath.Join(dir, "log.txt")
+	socket, log := hermetic.SocketPath(t), filepath.Join(dir, "log.txt")
 	cmd := exec.CommandContext(t.Context(), program, "--no-defaults", "--datadir="+dir,
 		"--tmpdir="+dir, "--socket="+socket, "--log-error="+log, "--skip-networking",
 		"--skip-grant-tables", "--innodb-log-file-size=8M",

@@ -16,12 +16,14 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
+	"github.com/quorumlock/quorumlock/internal/testing/hermetic"
 	"github.com/quorumlock/quorumlock/internal/testing/logtest"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
 func TestMain(m *testing.M) {
+	hermetic.UnsetCommandVariables()
 	redisnode.Mute()
 	m.Run()
 }
@@ -225,7 +227,7 @@ func TestPasswordsAreNeverShown(t *testing.T) {
 	t.Parallel()
 	for _, addr := range []string{
 		"redis://user:secret@127.0.0.1:1", "redis://:secret@%zz", "user:secret@127.0.0.1:1",
-		"rediss://:secret@127.0.0.1:1/x", "unix://u:secret@" + t.TempDir() + "/missing.sock",
+		"rediss://:secret@127.0.0.1:1/x", "unix://u:secret@" + hermetic.SocketPath(t),
 		"secret@:1",
 		"redis://127.0.0.1:1?password=secret",
 	} {

@@ -76,6 +76,7 @@ var testPackages = []string{
 	"internal/testing/doctest",
 	"internal/testing/embedded",
 	"internal/testing/fakenode",
+	"internal/testing/hermetic",
 	"internal/testing/logtest",
 	"internal/testing/long",
 	"internal/testing/loopback",

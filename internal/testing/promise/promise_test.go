@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/hermetic"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
@@ -132,6 +133,7 @@ var build = sync.OnceValues(func() (p Programs, err error) {
 var work string
 
 func TestMain(m *testing.M) {
+	hermetic.UnsetCommandVariables()
 	os.Exit(func() int {
 		dir, err := os.MkdirTemp("", "quorumlock-promise-")
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"sync"
 	"time"
 )
@@ -61,8 +62,11 @@ func (n *Node) clockEnv() []string {
 	if !n.settings.clock {
 		return nil
 	}
+	// LD_PRELOAD cannot hold a path with a space, but LD_LIBRARY_PATH can.
+	libraries := append(filepath.SplitList(os.Getenv("LD_LIBRARY_PATH")), n.home)
 	return []string{
-		"LD_PRELOAD=" + n.homeFile("clock.so"),
+		"LD_LIBRARY_PATH=" + strings.Join(libraries, ":"),
+		"LD_PRELOAD=clock.so",
 		"QUORUMLOCK_CLOCK_FILE=" + n.homeFile("clock"),
 	}
 }

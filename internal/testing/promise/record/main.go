@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/quorumlock/quorumlock/internal/testing/hermetic"
 	"github.com/quorumlock/quorumlock/internal/testing/promise"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
@@ -22,6 +23,7 @@ import (
 const here = "internal/testing/promise"
 
 func main() {
+	hermetic.UnsetCommandVariables()
 	log.SetFlags(0)
 	log.SetPrefix("make promise: ")
 	if len(os.Args) < 2 || len(os.Args) > 3 || !strings.HasPrefix(os.Args[1], "v") {
