@@ -13,5 +13,8 @@ func Skip(tb testing.TB, reason any) {
 	if os.Getenv("CI") == "true" {
 		tb.Fatalf("CI=true, and this test cannot run: %v", reason)
 	}
+	// Go's cache of test results does not notice a newly installed program, but it tracks the
+	// variables that a test reads. In this one, "make test" lists what the system lacks.
+	_ = os.Getenv("QUORUMLOCK_NOT_RUN")
 	tb.Skip(reason)
 }
