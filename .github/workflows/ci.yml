@@ -46,7 +46,7 @@ jobs:
             ~/go/pkg/mod
             ~/.cache/go-build
             ~/.cache/staticcheck
-          key: ${{ matrix.part }}-${{ steps.go.outputs.go-version }}-${{ hashFiles('**/go.sum', '.ci/run') }}
+          key: ${{ matrix.part }}-${{ steps.go.outputs.go-version }}-${{ hashFiles('**/go.sum', '.ci/fast-build.sh') }}
       - name: Install Redis
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends redis-server
       - run: .ci/run ${{ matrix.part }}
@@ -59,6 +59,7 @@ jobs:
             out/*.log
             out/test-failed.*
             /tmp/quorumlock-seed-*.trace
+            /tmp/quorumlock-gate*/quorumlock-seed-*.trace
           if-no-files-found: ignore
 
   gate: # one result for all parts, which a rule for the branch can require
@@ -90,9 +91,9 @@ jobs:
       - run: go -C schedule/pgxcheckpoint test ./...
 
   cross:
-    name: builds for macOS and Windows
+    name: builds for other systems
     runs-on: ubuntu-24.04
-    timeout-minutes: 15
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v6
         with:

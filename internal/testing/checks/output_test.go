@@ -57,7 +57,7 @@ func TestMakeTestPrintsAFailureLast(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), "bash", "../../../.ci/test", suite)
 		// The script finds a server and a compiler, so it installs nothing.
 		cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "FAILING="+failing,
-			"QUORUMLOCK_REDIS_SERVER=true", "CC=true", "CI=")
+			"QUORUMLOCK_REDIS_SERVER=true", "CC=true", "CI=", "LC_ALL=C")
 		out, err := cmd.CombinedOutput()
 		end := failureAtEnd.FindSubmatch(out)
 		if err == nil || end == nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/missing"
 )
@@ -38,7 +39,7 @@ func runScript(t *testing.T, failing, script string, args ...string) (string, er
 	}
 	cmd := exec.CommandContext(t.Context(), "../../../.ci/"+script, args...)
 	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "FAILING="+failing,
-		"QUORUMLOCK_REDIS_SERVER=true", "CC=true")
+		"QUORUMLOCK_REDIS_SERVER=true", "CC=true", "LC_ALL=C")
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
@@ -88,6 +89,14 @@ func TestTheGateFailsIfAnyStageFails(t *testing.T) {
 	}
 	if out, err := runScript(t, "make test", "run", "quick", "lint"); err == nil {
 		t.Errorf("the first of two parts fails: got no error, and\n%s", out)
+	}
+}
+
+// If Go cannot load the zone in TZ, it uses UTC in silence.
+func TestTheZoneOfTheGateTakesEffect(t *testing.T) {
+	got := time.Now().Format("-07:00")
+	if os.Getenv("TZ") == "Asia/Kathmandu" && got != "+05:45" {
+		t.Errorf("got the offset %s, want +05:45; install tzdata", got)
 	}
 }
 
