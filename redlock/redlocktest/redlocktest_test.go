@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -231,7 +232,7 @@ func (e *fakeTB) Errorf(format string, args ...any) {
 func TestMisuseFailsTheTestAndNeverPanics(t *testing.T) {
 	t.Parallel()
 	misuse := func(q *redlocktest.Quorum) {
-		for _, i := range []int{-1, 3, 1 << 40} {
+		for _, i := range []int{-1, 3, math.MaxInt} {
 			n := q.Node(i)
 			n.Stop()
 			n.Start()

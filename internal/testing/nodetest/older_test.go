@@ -32,7 +32,7 @@ func TestOlderReleaseCommitsAlongsideHistories(t *testing.T) {
 	commit := func(i int64, byOlder bool) {
 		c := Commit(f.keys, "ql1:me/1", first+1000*i, longToken, time.Second, week)
 		if byOlder {
-			c = Command(older, fmt.Sprint(f.keys.Lock), f.keys.Hash, "ql1:me/1", longToken,
+			c = Command(older, fmt.Sprint(f.keys.Lock), f.keys.Hash, "ql1:me/1", uint64(longToken),
 				first+1000*i,
 				"run", 1000, week.Milliseconds(), first)
 		}

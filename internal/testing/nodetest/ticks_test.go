@@ -16,7 +16,7 @@ const randomPart = "hXq0c1vJb9mT4sYw2LkZ8A"
 
 // usualTick returns a tick that has succeeded on one of three replicas, age minutes ago.
 func usualTick(age int) script.Tick {
-	at := int64(longToken/1000 - age*60_000)
+	at := longToken/1000 - int64(age)*60_000
 	owner := fmt.Sprintf("ql1:web-7d9f8b6c5d-%d:1/%s.s0.c", age%3, randomPart)
 	fencing := uint64(at*1000 + 4321)
 	return script.Tick{At: at,
