@@ -16,9 +16,9 @@
 // # Owner tokens
 //
 // Tick records and run results (see commit.lua and result.lua in package script) contain the owner
-// token of their claim: "ql1:<identity>/<random>", followed by suffixes in the order below. Earlier
-// versions ignore suffixes, so a suffix stores a new fact without a new script or field. A token
-// without any is from a version that ignores pauses.
+// token of their claim: "ql1:<identity>/<random>", followed by suffixes in the order below. A token
+// without any is from a version that ignores pauses. Add no suffix, because every release must
+// parse this order. "Adding a stored fact" in docs/design.md says where a new fact belongs.
 //
 //	.w<cause>-<first>-<length>     why ticks were missed, only for display; see [CauseSpan]
 //	.o<status><error>              a rerun's [Origin], only for display
