@@ -8,10 +8,12 @@ import (
 	"go/token"
 	"go/types"
 	"iter"
+	"os/exec"
 	"path/filepath"
 	"reflect"
 	"regexp"
 	"runtime"
+	"strings"
 	"testing"
 
 	"github.com/go-co-op/gocron/v2"
@@ -56,6 +58,10 @@ func optionsOfGocron() (names []string) {
 func sourceOfGocron() string {
 	f := runtime.FuncForPC(reflect.ValueOf(gocron.NewScheduler).Pointer())
 	file, _ := f.FileLine(f.Entry())
+	if !filepath.IsAbs(file) { // built with -trimpath
+		cache := must(exec.Command("go", "env", "GOMODCACHE").Output())
+		file = filepath.Join(strings.TrimSpace(string(cache)), file)
+	}
 	return filepath.Dir(file)
 }
 
