@@ -124,7 +124,7 @@ func TestBackoffFreesItsSlot(t *testing.T) {
 				r, calls := f.limited("a", 1, map[string]int{"other": 2}), []int{}
 				if _, err := r.Add("job", gocron.CronJob(c.crontab+" * * * *", false),
 					func(context.Context, Tick) error {
-						calls = append(calls, time.Now().Minute())
+						calls = append(calls, time.Now().UTC().Minute())
 						return errDatabase
 					}, append(c.opts, WithRetry(1, 75*second))...); err != nil {
 					f.Fatal(err)

@@ -85,11 +85,12 @@ func TestOnlyOwnersClaimAndOnlyWatchersScan(t *testing.T) {
 				node.OnExec(func(script string, args []string) {
 					mu.Lock()
 					defer mu.Unlock()
-					if job := jobInKey.FindStringSubmatch(args[0]); job != nil && time.Now().Minute() == 1 {
+					job := jobInKey.FindStringSubmatch(args[0])
+					if job != nil && time.Now().UTC().Minute() == 1 {
 						calls[script+" "+job[1]]++
 					}
 				})
-				for time.Now().Minute() < 1 || time.Now().Second() < 58 {
+				for time.Now().UTC().Minute() < 1 || time.Now().Second() < 58 {
 					if time.Sleep(second); c.each != nil {
 						for _, s := range all {
 							c.each(s)

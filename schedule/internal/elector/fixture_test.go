@@ -128,7 +128,7 @@ func (e *election) join() (c contender) {
 	if e.slots != 0 {
 		opts = append(opts, gocron.WithLimitConcurrentJobs(1, e.slots))
 	}
-	c.Scheduler, err = gocron.NewScheduler(opts...)
+	c.Scheduler, err = gocron.NewScheduler(append(opts, gocron.WithLocation(time.UTC))...)
 	e.ok(err)
 	_, err = c.NewJob(e.when(), gocron.NewTask(func() { e.runs.Add(1) }), e.jobOpts...)
 	e.ok(err)
