@@ -27,7 +27,7 @@ import (
 // suites are the measurements, by name. Each returns its table, even if it fails.
 var suites = map[string]func(context.Context, *run) (report.Table, error){
 	"locks": locks, "handoff": handoffs, "election": elections, "tick": ticks, "fleet": fleet,
-	"idle": idle, "elector": electors, "burst": bursts,
+	"idle": idle, "elector": electors, "burst": bursts, "hot": hotName,
 	"gocron": func(ctx context.Context, r *run) (report.Table, error) {
 		return schedulers.MeasurePrograms(ctx, r.progress)
 	},
@@ -40,7 +40,7 @@ var suites = map[string]func(context.Context, *run) (report.Table, error){
 	},
 }
 
-const suiteNames = "locks, handoff, election, tick, burst, fleet, idle, schedulers, gocron" +
+const suiteNames = "locks, handoff, hot, election, tick, burst, fleet, idle, schedulers, gocron" +
 	" or elector"
 
 const (
@@ -68,8 +68,10 @@ func main() {
 	suite := flag.String("suite", "locks", suiteNames)
 	flag.IntVar(&r.rounds, "rounds", 0, "locks, handoff: rounds (default 5); election: 300; burst: 3")
 	flag.DurationVar(&r.duration, "for", 0, "locks, handoff: one turn (default 700ms); tick: the"+
-		" whole measurement (default 30s); fleet: the period of the jobs (default 1m); idle: 15m")
-	flag.StringVar(&r.only, "case", "", "locks, handoff, burst: only cases whose names contain this")
+		" whole measurement (default 30s); fleet: the period of the jobs (default 1m); idle: 15m;"+
+		" hot: one turn (default 11s)")
+	flag.StringVar(&r.only, "case", "", "locks, handoff, hot, burst: only cases whose names"+
+		" contain this")
 	flag.IntVar(&r.replicas, "replicas", 0, "tick: replicas (default 3); fleet: 50")
 	flag.IntVar(&r.jobs, "jobs", 0, "fleet, burst: jobs (default 1000)")
 	flag.BoolVar(&r.spread, "spread", false, "fleet: spread the jobs over the period's seconds")
