@@ -58,7 +58,10 @@ func (l *Link) Exec(ctx context.Context, batch *redisnode.Batch) error {
 	if err != nil {
 		return err
 	}
-	return answer.fill(batch)
+	if err := answer.fill(batch); err != nil {
+		return err
+	}
+	return l.resendWithText(ctx, batch)
 }
 
 // roundTrip delivers the message to the node and returns the reply. Both delays pass on the

@@ -33,6 +33,11 @@ type reply struct {
 	err  error
 }
 
+func (r reply) fill(c *redisnode.Call) {
+	c.Reply = r.text
+	c.Err = r.err
+}
+
 func newMessage(l *Link, batch *redisnode.Batch) *message {
 	m := &message{link: l, wantInfo: batch.WantReplication, record: batch.Record,
 		answers: make(chan *answer, 2)}
@@ -49,8 +54,13 @@ func newMessage(l *Link, batch *redisnode.Batch) *message {
 // fill copies the replies into the batch.
 func (a *answer) fill(batch *redisnode.Batch) error {
 	for i, r := range a.replies {
-		batch.Calls[i].Reply, batch.Calls[i].Err = r.text, r.err
+		r.fill(&batch.Calls[i])
 	}
+	return a.fillInfo(batch)
+}
+
+// fillInfo copies the reply to INFO into the batch, or returns the connection's error.
+func (a *answer) fillInfo(batch *redisnode.Batch) error {
 	if a.err == nil && batch.WantReplication {
 		batch.Replication, batch.ReplicationErr = a.info.text, a.info.err
 		batch.Servers = a.servers

@@ -31,6 +31,7 @@ type Node struct {
 	restartQuarantine time.Duration
 	listeners         map[*listener]struct{}
 	hooks             hooks
+	scripts           scriptCache
 	counts            map[string]int
 }
 

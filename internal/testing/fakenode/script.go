@@ -9,8 +9,9 @@ import (
 
 // A call is a command as it is sent.
 type call struct {
-	script *script.Script
-	args   []string // keys first
+	script  *script.Script
+	args    []string // keys first
+	hasText bool     // as with EVAL; otherwise the call has only the SHA
 }
 
 // Indexes among the arguments of acquire.lua.
@@ -44,6 +45,9 @@ func (n *Node) run(c call) (reply, []publication) {
 	n.counts[name]++
 	if err := n.refusals.of(name); err != nil {
 		return reply{err: err}, nil
+	}
+	if !n.scripts.load(c) {
+		return reply{err: errNoScript}, nil
 	}
 	r := &run{call: c, view: n.view(), node: n}
 	if text, refused := n.quarantine.apply(r); refused {
