@@ -43,7 +43,9 @@ func (a *actor) run() {
 }
 
 // randomName returns a random lock name.
-func (a *actor) randomName() string { return string(rune('a' + a.rand.IntN(a.Names))) }
+func (a *actor) randomName() string { return lockName(a.rand.IntN(a.Names)) }
+
+func lockName(i int) string { return string(rune('a' + i)) }
 
 // randomOptions returns random options for a lock, and the TTL that follows from them.
 func (a *actor) randomOptions() ([]redlock.LockOption, time.Duration) {
@@ -197,17 +199,21 @@ func (a *actor) hold(l *redlock.Lock) {
 func (a *actor) extend(l *redlock.Lock) {
 	ctx, cancel := a.randomContext(a.NodeTimeout)
 	defer cancel()
-	began := time.Now()
-	err := l.Extend(ctx)
+	a.recordExtend(ctx, l, l.Extend(ctx))
+}
+
+// recordExtend records the result of Extend. The end of ctx may fail the call, but not the lock.
+func (a *actor) recordExtend(ctx context.Context, l *redlock.Lock, err error) {
 	if err == nil {
 		a.counts.Extends.Add(1)
 		if left := l.Remaining(); left <= 0 {
 			a.checker.violation("%s: extended %q, but it is no longer valid", a.actorID, l.Name())
 		}
 	}
-	if ctx.Err() == nil {
-		a.judgeExtend(a.client.name, l.Name(), began, err)
+	if !errors.Is(err, ctx.Err()) {
+		a.requireProgress(a.actorID, "cannot extend "+l.Name(), err)
 	}
+	a.requireProgress(a.actorID, "lost "+l.Name()+" in Extend", context.Cause(l.Context()))
 	a.event(a.actorID, "extend "+l.Name(), err)
 }
 

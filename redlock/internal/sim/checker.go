@@ -25,7 +25,8 @@ type Checker struct {
 
 	mu          sync.Mutex // guards all below
 	names       map[string]*lockHistory
-	slotHolders []*redlock.Lock // of the semaphore, whatever their names
+	slotHolders []*redlock.Lock  // of the semaphore, whatever their names
+	servers     []*fakenode.Node // see requireKeysOn
 	violations  []string
 }
 
@@ -45,6 +46,10 @@ type hold struct {
 	// own.
 	done  <-chan struct{}
 	ended bool
+}
+
+func newHold(l *redlock.Lock, actorID string, ttl time.Duration) *hold {
+	return &hold{lock: l, actorID: actorID, ttl: ttl, done: l.Context().Done()}
 }
 
 func newChecker(trace *seeded.Trace) *Checker {
@@ -75,7 +80,7 @@ func (c *Checker) violation(format string, args ...any) {
 
 // won records a lock. It is called as soon as the lock is won, before the holder does anything.
 func (c *Checker) won(l *redlock.Lock, actorID string, ttl time.Duration) {
-	h := &hold{lock: l, actorID: actorID, ttl: ttl, done: l.Context().Done()}
+	h := newHold(l, actorID, ttl)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	name := c.names[l.Name()]
@@ -87,16 +92,29 @@ func (c *Checker) won(l *redlock.Lock, actorID string, ttl time.Duration) {
 		c.failf("%s won %q with token %d, after token %d", actorID, l.Name(), l.Token(), name.token)
 	}
 	name.token = max(name.token, l.Token())
+	c.addHold(name, h)
+}
+
+// resumed records a lock that continues a detached one, with the same fencing token.
+func (c *Checker) resumed(l *redlock.Lock, actorID string, ttl time.Duration) {
+	h := newHold(l, actorID, ttl)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.addHold(c.names[l.Name()], h)
+}
+
+// addHold checks that the earlier holds of a name have ended, and adds h. Called with c.mu held.
+func (c *Checker) addHold(name *lockHistory, h *hold) {
 	for _, earlier := range name.holds {
 		select {
 		case <-earlier.done:
 		default:
-			c.failf("%s won %q, and the context of %s was not done", actorID, l.Name(),
+			c.failf("%s won %q, and the context of %s was not done", h.actorID, h.lock.Name(),
 				earlier.actorID)
 		}
 	}
 	name.holds = append(name.holds, h)
-	c.check(l.Name(), name)
+	c.check(h.lock.Name(), name)
 	if len(name.holds) > 8 {
 		name.holds = name.holds[len(name.holds)-8:]
 	}
@@ -120,6 +138,7 @@ func (c *Checker) check(name string, history *lockHistory) {
 	for _, h := range history.holds {
 		if left := c.remaining(h); left > 0 {
 			valid = append(valid, h)
+			c.checkKeys(h, left)
 			if limit := maxValidity(h.ttl); left > limit {
 				c.failf("%s holds %q for another %v; with a TTL of %v at most %v",
 					h.actorID, name, left, h.ttl, limit)
@@ -149,6 +168,32 @@ func (c *Checker) remaining(h *hold) time.Duration {
 	}
 	h.ended = h.ended || left <= 0
 	return left
+}
+
+// requireKeysOn adds an invariant for servers that keep their data and have exact clocks: a
+// majority of them has the key of each valid lock, for as long as that lock is valid.
+func (c *Checker) requireKeysOn(servers []*fakenode.Node) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.servers = servers
+}
+
+// checkKeys checks that invariant for a lock with the given validity. Called with c.mu held.
+func (c *Checker) checkKeys(h *hold, left time.Duration) {
+	if c.servers == nil {
+		return
+	}
+	clientName, _, _ := strings.Cut(h.actorID, "/")
+	name, keys := h.lock.Name(), 0
+	for _, n := range c.servers {
+		if token, _ := n.Get(name); vote.Identity(token) == clientName && n.TTL(name) >= left {
+			keys++
+		}
+	}
+	if keys < vote.Majority(len(c.servers)) && c.remaining(h) > 0 { // it may just have been released
+		c.failf("%s holds %q for another %v, but only on %d of %d servers", h.actorID, name, left,
+			keys, len(c.servers))
+	}
 }
 
 // CheckExpiry checks that every key except ql:node expires.
@@ -185,6 +230,16 @@ func (c *Checker) locks() (locks []*redlock.Lock) {
 		}
 	}
 	return locks
+}
+
+// newest returns the lock that has last won a name, or nil.
+func (c *Checker) newest(name string) *redlock.Lock {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if history := c.names[name]; history != nil {
+		return history.holds[len(history.holds)-1].lock
+	}
+	return nil
 }
 
 // report returns the violations.

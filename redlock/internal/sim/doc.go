@@ -31,11 +31,24 @@
 //   - Fencing tokens increase.
 //   - Every key except ql:node expires.
 //   - If slowness is the only fault, no lock is lost, an unused name can be locked, and Extend and
-//     Unlock succeed. excuses.go has a rare exception for Extend.
+//     Unlock succeed.
 //   - Under harmless conditions (see seeded.Conditions), each race has a winner, each waiter gets
 //     its lock or slot, no lock is lost, and Unlock succeeds. excuses.go has two rare exceptions.
 //   - At the end, every name can be locked again, all keys are gone, and no goroutine is left (the
 //     bubble checks this).
 //
-// It may import redlock and the packages below it, and nothing of schedule.
+// # Scenes
+//
+// Actors wait for their answers, and random faults move no address. In a [Scene], callers arrive at
+// a rate instead, while one client holds its locks throughout. Each scene adds a requirement:
+//
+//   - A hot name on healthy nodes: no lock is lost or left without an owner, and no call blames
+//     Redis. Contenders may still split the votes, which also gives ErrNoQuorum.
+//   - An old primary beside its promoted replica, while batches break: a lock has one holder.
+//   - An address that leads to another node's server: each win and renewal has reached a majority
+//     of distinct servers.
+//   - A rolling restart: no lock is lost, and Extend succeeds.
+//   - Broken links: Inspect never calls a lock free that was held throughout the call.
+//
+// The package may import redlock and the packages below it, and nothing of schedule.
 package sim

@@ -1,14 +1,13 @@
 package sim
 
 import (
-	"errors"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/seeded"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -19,15 +18,16 @@ import (
 const slowNetwork = 300 * time.Millisecond
 
 // excuses count a scenario at most once for each outcome.
-type excuses struct{ noWinner, lostWin, queuedExtend, copiedKey sync.Once }
+type excuses struct{ noWinner, lostWin, copiedKey sync.Once }
 
 // judgeNoWinner handles a race without a winner, in which a contender got ErrNoQuorum. That may
-// happen beside a node that answers late, or beside any failing node on a slow network.
+// happen beside a node that answers late, or beside any failing node on a slow network. The
+// traffic must show that the votes stayed split.
 func (cl *cluster) judgeNoWinner(name string) {
 	c := cl.Conditions
 	answersLate := c.Fault == seeded.Slow || c.Fault == seeded.Flaps
 	fewTrips := c.Fault != seeded.NoFault && c.Slowdown >= slowNetwork
-	if !answersLate && !fewTrips {
+	if !cl.stayedSplit(name) || !answersLate && !fewTrips {
 		cl.checker.violation("no contender won %s, although a majority answers", name)
 		return
 	}
@@ -36,11 +36,12 @@ func (cl *cluster) judgeNoWinner(name string) {
 }
 
 // judgeLoss handles a lost lock. On a slow network, the winner of a race may lose its lock beside a
-// flapping node, because it starts with a bare majority.
+// flapping node, if the traffic shows that it started without a majority of healthy nodes.
 func (cl *cluster) judgeLoss(clientName string, e redlock.Event) {
 	c := cl.Conditions
-	wonRace := strings.HasPrefix(e.Name, racePrefix) && c.Replicas > 1
-	if !wonRace || c.Fault != seeded.Flaps || c.Slowdown < slowNetwork {
+	wonNarrowly := strings.HasPrefix(e.Name, racePrefix) &&
+		cl.wasSplit(cl.traffic.lastBid(e.Name, clientName))
+	if !wonNarrowly || c.Fault != seeded.Flaps || c.Slowdown < slowNetwork {
 		cl.requireProgress(clientName, "lost "+e.Name, e.Err)
 		return
 	}
@@ -48,28 +49,30 @@ func (cl *cluster) judgeLoss(clientName string, e redlock.Event) {
 	cl.excuses.lostWin.Do(func() { cl.counts.LostWin.Add(1) })
 }
 
-// judgeExtend handles the result of Extend. A node gets a client's requests about one lock one
-// at a time. So Extend can time out behind those of other callers, if their slow round trips fill
-// its NodeTimeout.
-func (cl *cluster) judgeExtend(clientName, name string, began time.Time, err error) {
-	lacksExcuse := func(e *redlock.NodeError) bool {
-		return !quorum.NoAnswerInTime(e.Err) || !cl.wasBusy(route{clientName, name, e.Node}, began)
+// stayedSplit reports whether the votes of a race were split, and no bid got a clear majority while
+// its call had time left. A bid can need three rounds: the previous release, its own, and a raise.
+func (cl *cluster) stayedSplit(name string) bool {
+	bids := cl.traffic.bidsFor(name)
+	lastChance := 2*cl.NodeTimeout - 3*cl.Conditions.Round()
+	mustWin := func(b bid) bool {
+		return cl.hasClearMajority(b) && b.began.Sub(bids[0].began) < lastChance
 	}
-	round, ok := errors.AsType[*redlock.RoundError](err)
-	timedOut := ok && len(round.Errs) > 0 && time.Since(began) >= cl.NodeTimeout
-	if cl.Slowness == 0 || !timedOut || slices.ContainsFunc(round.Errs, lacksExcuse) {
-		cl.requireProgress(clientName, "cannot extend "+name, err)
-		return
-	}
-	cl.checker.record("checker", "excused: Extend waited for other requests about "+name, nil)
-	cl.excuses.queuedExtend.Do(func() { cl.counts.QueuedExtend.Add(1) })
+	return slices.ContainsFunc(bids, cl.wasSplit) && !slices.ContainsFunc(bids, mustWin)
 }
 
-// wasBusy reports whether a route had enough requests to fill the NodeTimeout of a call, and still
-// had one in its second half. The first can have reached the node before the call began.
-func (cl *cluster) wasBusy(r route, began time.Time) bool {
-	return cl.traffic.countSince(r, began.Add(-maxSlowness)) >= int(cl.NodeTimeout/maxSlowness) &&
-		cl.traffic.countSince(r, began.Add(cl.NodeTimeout/2)) > 0
+// hasClearMajority reports whether the healthy nodes alone have given a bid a majority, each at
+// the first request.
+func (cl *cluster) hasClearMajority(b bid) bool {
+	votes := b.granted &^ b.refused
+	for _, i := range cl.Conditions.Minority {
+		votes &^= 1 << i
+	}
+	return votes.Len() >= vote.Majority(cl.Nodes)
+}
+
+// wasSplit reports whether a bid got some votes, but a rival kept it from a clear majority.
+func (cl *cluster) wasSplit(b bid) bool {
+	return b.granted != 0 && b.refused != 0 && !cl.hasClearMajority(b)
 }
 
 // judgeHeldUnusedName handles ErrHeld for a name without a holder. A client forgets a bid that all

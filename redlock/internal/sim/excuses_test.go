@@ -1,8 +1,6 @@
 package sim
 
 import (
-	"context"
-	"fmt"
 	"testing"
 	"time"
 
@@ -14,90 +12,68 @@ import (
 func TestOnlyTheStatedRacesAreExcused(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		seeded.Conditions
+		fault             seeded.Fault // of the last node
+		slowdown          time.Duration
+		replies           string // of each node
 		noWinner, lostWin int64
 	}{
-		{seeded.Conditions{Fault: seeded.NoFault, Slowdown: slowNetwork}, 0, 0},
-		{seeded.Conditions{Fault: seeded.Down}, 0, 0},
-		{seeded.Conditions{Fault: seeded.Down, Slowdown: slowNetwork}, 1, 0},
-		{seeded.Conditions{Fault: seeded.Slow}, 1, 0},
-		{seeded.Conditions{Fault: seeded.Flaps}, 1, 0},
-		{seeded.Conditions{Fault: seeded.Flaps, Slowdown: slowNetwork}, 1, 1},
+		{seeded.NoFault, slowNetwork, "+-+", 0, 0},
+		{seeded.Down, 0, "+-", 0, 0},
+		{seeded.Down, slowNetwork, "+-", 1, 0},
+		{seeded.Slow, 0, "+-+", 1, 0},
+		{seeded.Flaps, 0, "+-+", 1, 0},
+		{seeded.Flaps, slowNetwork, "+-+", 1, 1},
+		{seeded.Flaps, slowNetwork, "++-", 0, 0},
+		{seeded.Flaps, slowNetwork, "+", 0, 0},
+		{seeded.Flaps, slowNetwork, "", 0, 0},
 	} {
-		c.Replicas = 2
-		cl := &cluster{Scenario: &Scenario{Conditions: c.Conditions}, counts: new(Counts)}
+		conditions := seeded.Conditions{Replicas: 2, Fault: c.fault, Slowdown: c.slowdown,
+			Minority: []int{2}, Trips: []time.Duration{time.Millisecond}}
+		cl := &cluster{Scenario: &Scenario{Nodes: 3, Conditions: conditions}, counts: new(Counts)}
+		for node, reply := range c.replies {
+			cl.traffic.add(node, acquireOf(racePrefix, reply))
+			cl.traffic.add(node, acquireOf("queue", reply))
+		}
 		seeded.Simulate(t, 0, func(trace *seeded.Trace) []string {
 			cl.checker = newChecker(trace)
-			cl.judgeNoWinner(racePrefix + "1")
-			cl.judgeLoss("c1", redlock.Event{Name: racePrefix + "2", Err: redlock.ErrLost})
+			cl.judgeNoWinner(racePrefix)
+			cl.judgeLoss("c1", redlock.Event{Name: racePrefix, Err: redlock.ErrLost})
 			cl.judgeLoss("c1", redlock.Event{Name: "queue", Err: redlock.ErrLost})
 			return nil
 		})
 		violations := int64(len(cl.checker.report()))
 		got := [...]int64{cl.counts.NoWinner.Load(), cl.counts.LostWin.Load(), violations}
 		if want := [...]int64{c.noWinner, c.lostWin, 3 - c.noWinner - c.lostWin}; got != want {
-			t.Errorf("%s, slower by %v: got the excuses and violations %v, want %v", c.Fault,
-				c.Slowdown, got, want)
+			t.Errorf("%s, slower by %v, replies %q: got the excuses and violations %v, want %v",
+				c.fault, c.slowdown, c.replies, got, want)
 		}
 	}
 }
 
-// A seed does not fix the order of goroutines, so only some of its runs need the excuse.
-func TestAnExtendBehindOtherRequestsIsExcused(t *testing.T) {
+func TestOnlyALateMajorityLeavesARaceSplit(t *testing.T) {
 	t.Parallel()
-	const seed, runs = 141000075, 200
-	var counts Counts
-	for run := 0; run < runs && counts.QueuedExtend.Load() == 0; run++ {
-		if violations := runScenario(t, NewSlowScenario(seed), &counts); violations != nil {
-			t.Fatal(violations)
+	conditions := seeded.Conditions{Trips: []time.Duration{slowNetwork}}
+	cl := &cluster{Scenario: &Scenario{Nodes: 3, NodeTimeout: time.Second, Conditions: conditions}}
+	split := bid{began: time.Now(), granted: 0b001, refused: 0b010}
+	for after, want := range map[time.Duration]bool{slowNetwork: false, 5 * slowNetwork: true} {
+		cl.traffic.bids = map[string][]bid{"a": {split, {began: split.began.Add(after), granted: 0b011}}}
+		if got := cl.stayedSplit("a"); got != want {
+			t.Errorf("a majority after %v: got %t, want %t", after, got, want)
 		}
-	}
-	if counts.QueuedExtend.Load() == 0 {
-		t.Errorf("seed %d does not need the excuse: find another seed, or delete the excuse", seed)
 	}
 }
 
-func TestAnExtendThatTimesOutAloneIsNotExcused(t *testing.T) {
-	t.Parallel()
-	failures := seeded.Simulate(t, 0, func(trace *seeded.Trace) []string {
-		cl, err := newCluster(NewSlowScenario(0), new(Counts), trace) // with one node
-		if err != nil {
-			return []string{err.Error()}
-		}
-		for _, c := range cl.clients {
-			defer c.Close()
-		}
-		holder := cl.clients[0]
-		l, err := holder.TryLock(context.Background(), "a")
-		if err != nil {
-			return []string{err.Error()}
-		}
-		for range 3 { // these requests end before the call, so they do not hold it up
-			if err := l.Extend(context.Background()); err != nil {
-				return []string{err.Error()}
-			}
-		}
-		cl.nodes[0].Faults().LoseReplies(fakenode.Always)
-		began := time.Now()
-		cl.judgeExtend(holder.name, "a", began, l.Extend(context.Background()))
-		if got := cl.checker.report(); len(got) != 1 {
-			return []string{fmt.Sprintf("got the violations %q, want one", got)}
-		}
-		return nil
-	})
-	if failures != nil {
-		t.Error(failures)
-	}
+// acquireOf returns an acquire of the client c1.
+func acquireOf(name string, reply rune) fakenode.Executed {
+	return fakenode.Executed{Script: "acquire", Args: []string{name, "ql1:c1/x"}, Reply: string(reply)}
 }
 
 func TestOnlyAGrantAfterARefusalCountsAsACopy(t *testing.T) {
 	t.Parallel()
-	node := fakenode.New("node1:6379")
 	for replies, want := range map[string]bool{"~+": true, "-+": true, "++": false, "+~": false} {
 		var seen traffic
 		for _, reply := range replies {
-			seen.add(fakenode.Executed{Node: node, Script: "acquire", Args: []string{"a", "ql1:c1/x"},
-				Reply: string(reply)})
+			seen.add(0, acquireOf("a", reply))
 		}
 		if got := seen.hasGrantedCopy("a"); got != want {
 			t.Errorf("the replies %q: got %t, want %t", replies, got, want)

@@ -16,9 +16,12 @@ func (scenario *Scenario) Run(counts *Counts, trace *seeded.Trace) []string {
 	if err != nil {
 		return []string{fmt.Sprintf("scenario %+v: %v", *scenario, err)}
 	}
-	if scenario.hasConditions() {
+	switch {
+	case scenario.Scene != "":
+		cl.runScene()
+	case scenario.hasConditions():
 		cl.runContest()
-	} else {
+	default:
 		cl.run()
 	}
 	counts.Scenarios.Add(1)
@@ -113,7 +116,7 @@ func (cl *cluster) checkNewClient() {
 type Counts struct {
 	Scenarios, Failed, Events atomic.Int64
 	NoWinner, LostWin         atomic.Int64 // scenarios with an excuse; see excuses.go
-	QueuedExtend, CopiedKey   atomic.Int64 // likewise
+	CopiedKey                 atomic.Int64 // likewise
 
 	Wins, Held, NoQuorum, Canceled, Lost atomic.Int64 // results that callers got
 	Extends, Unlocks                     atomic.Int64 // successful calls

@@ -36,6 +36,11 @@ type Scenario struct {
 	Slowness Slowness
 	// Conditions, if set, replace the faults and the random calls; see NewProgressScenario.
 	Conditions seeded.Conditions
+
+	// Scene, if set, replaces the faults and the actors; see NewSceneScenario.
+	Scene         Scene
+	Redials       bool // clients can check where an address leads, as with Config.Addrs
+	TrustReplicas bool // as in Config
 }
 
 // Stream numbers for rand.PCG. Each part of a scenario has its own stream, so that the parts do not

@@ -19,7 +19,7 @@ func TestSchedules(t *testing.T) {
 		runSeeds(t, 100, func(uint64) uint64 { return seed })
 		return
 	}
-	n := seeded.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](200, 15))
+	n := seeded.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](200, 12))
 	first := seeded.Number(t, "QUORUMLOCK_SEED", 1)
 	runSeeds(t, n, func(i uint64) uint64 { return first + i })
 }
@@ -45,9 +45,7 @@ func TestSemaphore(t *testing.T) {
 func TestSlowness(t *testing.T) {
 	n := seeded.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](27, 9))
 	first := seeded.Number(t, "QUORUMLOCK_SEED", 1)
-	got := runScenarios(t, n, func(i uint64) *Scenario { return NewSlowScenario(first + i) })
-	t.Logf("excused: Extend behind other requests=%d", got.QueuedExtend.Load())
-	wantRare(t, "Extend timed out behind other requests", got.QueuedExtend.Load(), n, 1.0/2000)
+	runScenarios(t, n, func(i uint64) *Scenario { return NewSlowScenario(first + i) })
 }
 
 // TestProgress checks that each race has a winner, each waiter gets its turn and no lock is lost,
@@ -93,7 +91,8 @@ func runScenarios(t *testing.T, n uint64, scenario func(i uint64) *Scenario) *Co
 				}
 				if lines := runScenario(t, scenario(i), &counts); lines != nil {
 					counts.Failed.Add(1)
-					failed.Store(!scenario(i).hasConditions()) // TestProgress counts its failures
+					// TestProgress and the scenes count their failures.
+					failed.Store(!scenario(i).hasConditions() && scenario(i).Scene == "")
 					t.Errorf("the scenario of QUORUMLOCK_SEED=%d failed; %s",
 						scenario(i).Seed, strings.Join(lines, "\n"))
 				}

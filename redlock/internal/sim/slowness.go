@@ -80,7 +80,9 @@ func delayBothWays(f *fakenode.Faults, delay func() time.Duration) {
 }
 
 // mustProgress reports whether a majority of the nodes always answers.
-func (s *Scenario) mustProgress() bool { return s.Slowness != 0 || s.hasConditions() }
+func (s *Scenario) mustProgress() bool {
+	return s.Slowness != 0 || s.hasConditions() || s.Scene.keepsLocks()
+}
 
 // requireProgress records err as a violation if a majority always answers.
 func (cl *cluster) requireProgress(actorID, what string, err error) {

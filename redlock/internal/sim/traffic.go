@@ -10,57 +10,63 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// A route is the way of one client's requests about one lock to one node.
-type route struct{ client, name, node string }
-
-// An acquire identifies the copies of one bid's request to one node.
-type acquire struct{ token, node string }
-
-// traffic records the requests about locks that the nodes have executed.
-type traffic struct {
-	mu      sync.Mutex // guards the fields below
-	times   map[route][]time.Time
-	refused map[acquire]bool
-	copied  map[string]bool // by name; see hasGrantedCopy
+// A bid holds the nodes' replies to the acquires of one owner token.
+type bid struct {
+	token   string
+	began   time.Time // when the first node executed it
+	granted vote.Set
+	refused vote.Set // before any grant of that node
 }
 
-// add records a command, if it has an owner token.
-func (t *traffic) add(e fakenode.Executed) {
-	i := slices.IndexFunc(e.Args, func(arg string) bool { return vote.Identity(arg) != arg })
-	if i < 0 {
+// traffic records the acquires that the nodes have executed. Excuses take their evidence from it.
+type traffic struct {
+	mu   sync.Mutex       // guards bids
+	bids map[string][]bid // by name, oldest first
+}
+
+// add records a command of a node, if it is an acquire.
+func (t *traffic) add(node int, e fakenode.Executed) {
+	at := slices.IndexFunc(e.Args, func(arg string) bool { return vote.Identity(arg) != arg })
+	if e.Script != "acquire" || at < 0 {
 		return
 	}
-	r := route{client: vote.Identity(e.Args[i]), name: e.Args[0], node: e.Node.Name()}
+	name, token := e.Args[0], e.Args[at]
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.times == nil {
-		t.times = make(map[route][]time.Time)
-		t.refused = make(map[acquire]bool)
-		t.copied = make(map[string]bool)
+	if t.bids == nil {
+		t.bids = make(map[string][]bid)
 	}
-	t.times[r] = append(t.times[r], time.Now())
-	if e.Script != "acquire" {
-		return
+	i := slices.IndexFunc(t.bids[name], func(b bid) bool { return b.token == token })
+	if i < 0 {
+		i = len(t.bids[name])
+		t.bids[name] = append(t.bids[name], bid{token: token, began: time.Now()})
 	}
-	request := acquire{token: e.Args[i], node: r.node}
-	if !strings.HasPrefix(e.Reply, "+") {
-		t.refused[request] = true
-	} else if t.refused[request] {
-		t.copied[r.name] = true
+	b := &t.bids[name][i]
+	if strings.HasPrefix(e.Reply, "+") {
+		b.granted |= 1 << node
+	} else if !b.granted.Has(node) {
+		b.refused |= 1 << node
 	}
+}
+
+// bidsFor returns the bids for a name, oldest first.
+func (t *traffic) bidsFor(name string) []bid {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Clone(t.bids[name])
 }
 
 // hasGrantedCopy reports whether a node has refused a request for a name, and granted its copy.
 func (t *traffic) hasGrantedCopy(name string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.copied[name]
+	return slices.ContainsFunc(t.bidsFor(name), func(b bid) bool { return b.granted&b.refused != 0 })
 }
 
-// countSince returns how many requests of a route were executed at or after a time.
-func (t *traffic) countSince(r route, since time.Time) int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	earlier, _ := slices.BinarySearchFunc(t.times[r], since, time.Time.Compare)
-	return len(t.times[r]) - earlier
+// lastBid returns a client's newest bid for a name, or the zero bid.
+func (t *traffic) lastBid(name, clientName string) bid {
+	for _, b := range slices.Backward(t.bidsFor(name)) {
+		if vote.Identity(b.token) == clientName {
+			return b
+		}
+	}
+	return bid{}
 }
