@@ -110,7 +110,8 @@
 // nothing: no tick runs twice, ticks resume, and exactly once leaves none out.
 //
 // TestElectors simulates five replicas that ask an Elector at every tick, and that resign, crash
-// and freeze close to ticks. It simulates 15 minutes with each of a few seeds.
+// and freeze close to ticks. Their logs block at times, and their contexts from Term must never
+// overlap. It simulates 15 minutes with each of a few seeds.
 //
 // TestTakeover runs real gocron schedulers on one node and on three. Their programs have singleton
 // jobs, limits, quick jobs, hundreds of jobs, limited runs, Update, RemoveJob and RunNow. Each seed
