@@ -183,3 +183,36 @@ func TestTheStartTimeOfAnIntervalIsNoUnfiredTick(t *testing.T) {
 		f.WantRunsAfter(0, 4*time.Minute)
 	})
 }
+
+// The tick of minute 5 is due at minute 8, during a downtime. The other times are minutes too.
+func TestAPauseCountsAtTheDueTimeOfAnInterval(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		start, newStart     time.Duration
+		pause, resume, back float64
+		want                schedule.Fate
+	}{
+		"paused, and back in Grace":  {3, 3, 7, 8.1, 8.2, schedule.FatePaused},
+		"resumed, and back in Grace": {3, 3, 4, 6, 8.2, schedule.FateSucceeded},
+		"resumed, and back later":    {3, 3, 4, 6, 9, schedule.FateMissed},
+		"a paused first tick":        {8, 8, 7, 8.1, 9, schedule.FatePaused},
+		"a start time that moves":    {3, 9, 8.5, 9.1, 9.2, schedule.FateMissed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				a, when := f.program("a"), gocron.DurationJob(5*time.Minute)
+				a.add(when, 0, f.startAt(c.start*time.Minute))
+				f.UntilMinute(3.5)
+				a.Stop()
+				f.UntilMinute(c.pause)
+				f.Must(schedule.Pause(f.Context(), a.Client, "job", "audit"))
+				f.UntilMinute(c.resume)
+				f.Must(schedule.Resume(f.Context(), a.Client, "job"))
+				f.UntilMinute(c.back)
+				f.program("b").add(when, 0, f.startAt(c.newStart*time.Minute))
+				f.UntilMinute(12)
+				f.wantFate(c.want, "")
+			})
+		})
+	}
+}
