@@ -216,3 +216,34 @@ func TestAPauseCountsAtTheDueTimeOfAnInterval(t *testing.T) {
 		})
 	}
 }
+
+func TestAnUnfiredTickThatWaitsIsPromisedNoCatchUp(t *testing.T) {
+	t.Parallel()
+	for name, holdUp := range map[string]func(*program){
+		"behind a run": func(p *program) { p.add(immediately(), time.Minute) },
+		"in the queue": func(p *program) {
+			p.Job("import", immediately(), time.Minute, time.Minute)
+			p.Job("export", immediately(), time.Minute, time.Minute)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				a := f.program("a")
+				a.addTask(emptyTask())
+				f.UntilMinute(4.9)
+				a.Stop()
+				b := f.program("b", gocron.WithLimitConcurrentJobs(2, gocron.LimitModeWait))
+				holdUp(b)
+				f.UntilMinute(5.1)
+				b.addTask(emptyTask())
+				f.UntilMinute(5.4)
+				got, err := schedule.Why(f.Context(), b.Client, "job", f.At(5*time.Minute))
+				if err != nil || got.Waiting || !got.WaitsForRun {
+					f.Errorf("got %q and the error %v, want a queued tick", got, err)
+				}
+				f.UntilMinute(7)
+				f.wantFate(schedule.FateSucceeded, "")
+			})
+		})
+	}
+}
