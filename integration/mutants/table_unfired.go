@@ -31,6 +31,15 @@ var unfiredMutants = []Mutant{
 		Run:     "^TestAnUnfiredTickDoesNotFollowAMissedOne$",
 	},
 	{
+		Name:    "an unfired tick follows a later rerun",
+		Rule:    "a rerun does not make a missed tick count as taken",
+		File:    "schedule/internal/recovery/unfired.go",
+		Old:     " && !wasRerunAfter(r, due)",
+		New:     "",
+		Package: "./schedule/internal/wrapper",
+		Run:     "^TestARerunOfAMissedTickStartsNoUnfiredOne$",
+	},
+	{
 		Name:    "an unfired tick gets a long Grace",
 		Rule:    "a job that was off for minutes does not start late",
 		File:    "schedule/internal/locker/claims.go",

@@ -247,3 +247,47 @@ func TestAnUnfiredTickThatWaitsIsPromisedNoCatchUp(t *testing.T) {
 		})
 	}
 }
+
+func TestARerunOfAMissedTickStartsNoUnfiredOne(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		addJob := adding(everyFiveMinutes())
+		f.stopAllBetween(4, 10.05, addJob)
+		f.UntilMinute(10.15)
+		_, err := schedule.Rerun(f.Context(), f.Client("operator", 0), "job", f.At(5*time.Minute))
+		f.Must(err)
+		addJob(f.program("has not seen the report"))
+		f.UntilMinute(12)
+		f.WantRunsAfter(0, 10*time.Minute) // the rerun
+	})
+}
+
+func TestAnUnfiredTickFollowsAnEarlierRerun(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		a := f.program("a")
+		_, err := a.NewJob(everyFiveMinutes(), gocron.NewTask(canceled().Err), gocron.WithName("job"))
+		f.Must(err)
+		f.UntilMinute(6)
+		_, err = schedule.Rerun(f.Context(), a.Client, "job", f.At(5*time.Minute))
+		f.Must(err)
+		a.Stop()
+		f.stopAllBetween(9, 10.1, adding(everyFiveMinutes()))
+		f.UntilMinute(12)
+		f.WantRunsAfter(0, 10*time.Minute)
+	})
+}
+
+func TestAnUnfiredTickFollowsOneThatManualRunsHaveDisplaced(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		a, when := f.program("a"), gocron.CronJob("2,20 * * * *", false)
+		job := a.add(when, 0)
+		f.UntilMinute(4)
+		for range 40 {
+			f.Must(job.RunNow())
+			time.Sleep(20 * time.Second)
+		}
+		a.Stop()
+		f.stopAllBetween(19, 20.1, adding(when))
+		f.UntilMinute(21)
+		f.WantRunsAfter(19*time.Minute, 20*time.Minute)
+	})
+}
