@@ -182,3 +182,17 @@ func TestACatchUpInTheQueueSurvivesAnEmptyRestart(t *testing.T) {
 		f.wantFate(schedule.FateSucceeded, "")
 	})
 }
+
+func TestAnUpdateAfterTheLossOfALockKeepsTheRepeat(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p, repeat := f.program("a"), schedule.RepeatUnfinished(true)
+		task := gocron.NewTask(func(ctx context.Context) error {
+			return p.work(context.WithoutCancel(ctx))
+		})
+		job := p.addTask(task, repeat)
+		f.CutBetween(5.1, 5.4, p.Client)
+		p.addTask(task, repeat, gocron.WithIdentifier(job.ID()))
+		f.UntilMinute(9)
+		f.wantFate(schedule.FateSucceeded, "")
+	})
+}
