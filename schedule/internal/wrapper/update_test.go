@@ -1,6 +1,7 @@
 package wrapper_test
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -51,4 +52,34 @@ func TestAWaitingRunNowOfAOneTimeSingletonSurvivesAnUpdate(t *testing.T) {
 		f.UntilMinute(3)
 		f.WantRunsAfter(0, time.Minute, 80*time.Second, 2*time.Minute)
 	})
+}
+
+func TestAJobThatIsAddedAgainDuringAListenerKeepsItsNextTick(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		skip        error
+		takes, want time.Duration
+	}{
+		"a short run":   {want: 6 * time.Minute},
+		"a long run":    {takes: 69500 * time.Millisecond, want: 6*time.Minute + 10*time.Second},
+		"a skipped run": {skip: errors.New("not today"), want: 6 * time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				p := f.program("a")
+				listener := gocron.BeforeJobRunsSkipIfBeforeFuncErrors(func(uuid.UUID, string) error {
+					time.Sleep(time.Second)
+					return c.skip
+				})
+				job := p.addTask(gocron.NewTask(time.Sleep, c.takes), gocron.WithEventListeners(listener))
+				f.UntilMinute(5.01)
+				f.Must(p.RemoveJob(job.ID()))
+				time.Sleep(time.Microsecond)
+				p.add(lockertest.EveryMinute(), 0, gocron.WithIdentifier(job.ID()),
+					gocron.WithSingletonMode(gocron.LimitModeWait))
+				f.UntilMinute(7.5)
+				f.WantRunsAfter(0, c.want, 7*time.Minute)
+			})
+		})
+	}
 }
