@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -260,5 +261,29 @@ func TestCatchUpRunsYieldToOnTimeTicks(t *testing.T) {
 		f.stop([]*replica{r})
 		f.check()
 		f.record.All(t, "job", f.due(time.Second))
+	})
+}
+
+// Each replica starts at another distance from a tick, and reports older ticks in its first scan.
+func TestACatchUpRunYieldsAlsoAfterAReport(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 1)
+		for range 20 {
+			r := f.replica("a", 0)
+			r.job("job", everySecond(), 200*time.Millisecond, WithCatchUp(1, time.Hour),
+				WithGrace(100*time.Millisecond)) // so that only catch-up runs start late
+			r.Start()
+			time.Sleep(5 * time.Second)
+			history, err := ReadHistory(t.Context(), r.client, "job")
+			f.stop([]*replica{r})
+			skipped := slices.DeleteFunc(history.Ticks, func(tick TickRecord) bool {
+				return tick.Fate != FateSkipped
+			})
+			if err != nil || len(skipped) > 0 {
+				t.Fatalf("got %v and the error %v, want no skipped tick", skipped, err)
+			}
+			time.Sleep(5050 * time.Millisecond)
+		}
 	})
 }
