@@ -104,3 +104,17 @@ func TestAnIntervalHasTheZoneOfItsStartTimeInTheDefaultLocation(t *testing.T) {
 		}
 	})
 }
+
+func TestAnIntervalMayStopBeforeItsFirstTick(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a")
+		f.UntilMinute(2)
+		for _, stop := range []time.Duration{3 * time.Minute, 4 * time.Minute} {
+			p.Job(stop.String(), gocron.DurationJob(2*time.Minute), time.Second, 0,
+				gocron.WithStopAt(gocron.WithStopDateTime(f.At(stop))))
+		}
+		f.UntilMinute(7)
+		f.WantRunsAfter(0)
+		f.WantReports()
+	})
+}
