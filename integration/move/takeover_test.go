@@ -2,9 +2,12 @@ package move
 
 import (
 	"context"
+	"log"
 	"os/exec"
 	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	redislock "github.com/go-co-op/gocron-redis-lock/v2"
@@ -80,5 +83,31 @@ func TestTakeOverGivesBackOnlyItsOwnKeysIfAnOldRunStarts(t *testing.T) {
 	got := old.MGet(t.Context(), keys...).Val()
 	if want := []any{nil, takenOver, "old replica"}; taken || !slices.Equal(got, want) {
 		t.Errorf("got %v and the values %v, want false and %v", taken, got, want)
+	}
+}
+
+// On a busyRedis, an old replica always runs each job.
+type busyRedis struct{ *redis.Client }
+
+func (busyRedis) Get(context.Context, string) *redis.StringCmd {
+	return redis.NewStringResult("old replica", nil)
+}
+
+// This test is not parallel, because it replaces the output of package log.
+func TestTakeOverLogsWhatItWaitsFor(t *testing.T) {
+	var output strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&output)
+	synctest.Test(t, func(t *testing.T) {
+		locks, err := redlocktest.Start(t, 1).Client(redlock.Config{})
+		check(t, err)
+		ctx, cancel := context.WithTimeout(t.Context(), 70*time.Second)
+		defer cancel()
+		if err := takeOver(ctx, locks, busyRedis{}, "report"); err == nil {
+			t.Error("takeOver returned nil during an old run, want it to wait")
+		}
+	})
+	if got := output.String(); strings.Count(got, `["report"]`) != 2 {
+		t.Errorf("got the log %q, want two lines that name the job", got)
 	}
 }
