@@ -49,3 +49,65 @@ func TestTheLastTimeOfASingletonKeepsItsContextBehindRunNow(t *testing.T) {
 		}
 	})
 }
+
+// remind adds a job whose task has the context of a request that is over.
+func (p *program) remind(when gocron.JobDefinition) gocron.Job {
+	request, end := context.WithCancel(p.Fleet.Context())
+	defer end()
+	job, err := p.NewJob(when, gocron.NewTask(p.work, request), gocron.WithName("job"))
+	p.Fleet.Must(err)
+	return job
+}
+
+func TestShutdownWarnsOfAOneTimeTickThatWasLeftToOthers(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		once, twice, removing := f.program("a"), f.program("b"), f.program("c")
+		once.remind(f.oneTimeAt(time.Minute))
+		twice.remind(f.atMinutesOneAndTwo())
+		job := removing.remind(f.oneTimeAt(time.Minute))
+		f.UntilMinute(1.01)
+		f.Must(removing.RemoveJob(job.ID()))
+		for _, p := range []*program{once, twice} {
+			f.Must(p.Shutdown())
+			p.wantOnly("WARN", "let other replicas go first")
+		}
+		f.UntilMinute(2)
+		removing.wantNoWarning()
+	})
+}
+
+func TestShutdownWarnsOfAOneTimeSingletonThatWaitsForARun(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		f.program("a").add(immediately(), 90*time.Second)
+		p := f.program("b")
+		p.add(f.atMinutesOneAndTwo(), 0, gocron.WithSingletonMode(gocron.LimitModeWait))
+		f.UntilMinute(1.11)
+		f.Must(p.Shutdown())
+		p.wantWarning("while it waited for that run")
+		f.UntilMinute(2)
+	})
+}
+
+func TestAOneTimeTickThatStopJobsCancelsIsReported(t *testing.T) {
+	t.Parallel()
+	for name, add := range map[string]func(*program, gocron.JobDefinition){
+		"before the claim": func(p *program, when gocron.JobDefinition) { p.remind(when) },
+		"during the claim": func(p *program, when gocron.JobDefinition) { p.add(when, 0) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				p := f.program("a")
+				add(p, f.oneTimeAt(time.Minute))
+				for _, node := range f.Nodes.Nodes() {
+					node.Delay(40 * time.Millisecond)
+				}
+				f.SleepUntil(time.Minute + 10*time.Millisecond)
+				f.Must(p.StopJobs())
+				f.UntilMinute(1.1)
+				p.Start()
+				f.UntilMinute(4)
+				f.WantReports("1 missed")
+			})
+		})
+	}
+}
