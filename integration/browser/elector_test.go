@@ -53,13 +53,13 @@ func TestThePageOfAnElectorFollowsTheElection(t *testing.T) {
 	b.awaitText("s ago")
 	b.screenshot("elector-leader")
 
+	must(t, first.StopJobs()) // the standby needs about a minute to notice
 	second := startCandidate(t, nodes, "web-2", "cron")
 	b.open(second.url)
 	b.awaitText("web-1 leads cron")
 	b.awaitText("web-2 is a standby")
 	b.screenshot("elector-standby")
 
-	must(t, first.StopJobs())
 	b.awaitText("The leader is idle")
 	b.screenshot("elector-idle")
 	must(t, first.Close())

@@ -162,7 +162,7 @@ func TestALeaderIsIdleUntilItStartsAJobOrIsReplaced(t *testing.T) {
 				f.until("00:03:40")
 				for _, c := range standbys {
 					c.scrape().has(idleIs + "1")
-					c.page().says("migration leads cron", "is idle", "first at 00:01").has("alert.svg")
+					c.page().says("migration leads cron", "is idle", "example at 00:01").has("alert.svg")
 				}
 				end(f, leader.elector)
 				time.Sleep(2 * time.Second)

@@ -109,7 +109,7 @@ func (v electionView) finding() *message {
 		return nil
 	case !v.idleSince.IsZero():
 		return &message{State: "missed",
-			What: "The leader is idle: it started no job when one was due here, first " +
+			What: "The leader is idle: it started no job when one was due here, for example " +
 				v.at(v.idleSince.Truncate(time.Second)),
 			Why: "That is harmless if it has used up WithLimitedRuns, or waits for a long run.",
 			Remedy: "Otherwise check that it has called Start and has the same jobs. If you stop" +
