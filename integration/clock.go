@@ -5,11 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"runtime"
-	"sync"
 	"time"
 )
 
@@ -37,26 +32,3 @@ func (n *Node) StepClock(d time.Duration) error {
 
 // clockText returns the offset as the shim reads it, in nanoseconds.
 func clockText(offset time.Duration) []byte { return fmt.Appendf(nil, "%+020d\n", int64(offset)) }
-
-// compiledShim compiles the clock shim of internal/testing/redisproc, for images that lack it. The
-// shim is a preloaded library that shifts the server's wall clock.
-var compiledShim = sync.OnceValues(func() ([]byte, error) {
-	_, here, _, _ := runtime.Caller(0)
-	source := filepath.Join(filepath.Dir(here), "..", "internal", "testing", "redisproc", "shim",
-		"clock.c")
-	dir, err := os.MkdirTemp("", "integration-shim-")
-	if err != nil {
-		return nil, err
-	}
-	defer os.RemoveAll(dir)
-	object := filepath.Join(dir, "clock.so")
-	cc := os.Getenv("CC")
-	if cc == "" {
-		cc = "gcc"
-	}
-	out, err := exec.Command(cc, "-O2", "-shared", "-fPIC", "-o", object, source).CombinedOutput()
-	if err != nil {
-		return nil, fmt.Errorf("integration: compile the clock shim: %w\n%s", err, out)
-	}
-	return os.ReadFile(object)
-})

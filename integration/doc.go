@@ -12,7 +12,7 @@
 // Containers listen only on 127.0.0.1, on ports that the engine chooses. The tests remove their
 // containers. If a run is killed, "make integration" removes the rest.
 //
-// These helpers need a checkout of this repository. To test your own service in containers, copy
+// These helpers are only for this repository. To test your own service in containers, copy
 // examples/containers.
 //
 // This is a separate module, so that users of redlock do not get its dependencies. "make

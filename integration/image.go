@@ -1,17 +1,19 @@
 package integration
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
+	_ "embed"
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"runtime"
 	"sync"
 	"time"
 
 	"github.com/moby/moby/client"
+
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
 // publicImage is used if the environment names no other. It has glibc, which the clock shim needs.
@@ -19,6 +21,9 @@ const publicImage = "redis:7.4"
 
 // localImage is the name, without a tag, of the image that image/build creates.
 const localImage = "quorumlock-redis"
+
+//go:embed image/build
+var buildScript string
 
 // imageVariable names the image to use.
 const imageVariable = "QUORUMLOCK_REDIS_IMAGE"
@@ -51,10 +56,7 @@ var imageOnce = sync.OnceValues(func() (string, error) {
 	if name := os.Getenv(imageVariable); name != "" {
 		return name, ensureImage(name)
 	}
-	build, builtImage, err := buildScript()
-	if err != nil {
-		return "", err
-	}
+	builtImage := builtImageName()
 	for _, name := range []string{publicImage, builtImage} {
 		if hasImage(name) {
 			return name, nil
@@ -66,7 +68,9 @@ var imageOnce = sync.OnceValues(func() (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), buildTimeout)
 	defer cancel()
-	if out, err := exec.CommandContext(ctx, build, builtImage).CombinedOutput(); err != nil {
+	build := exec.CommandContext(ctx, "bash", "-c", buildScript, "image/build", builtImage)
+	build.Stdin = bytes.NewReader(redisproc.ClockSource)
+	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("integration: cannot pull %s (%w) or build an image: %w\n%s",
 			publicImage, pullErr, err, out)
 	}
@@ -85,22 +89,11 @@ func ensureImage(name string) error {
 	return nil
 }
 
-// buildScript returns the script that builds an image, and the name for that image. The name
-// changes whenever the script or the clock shim changes.
-func buildScript() (path, image string, err error) {
-	_, here, _, _ := runtime.Caller(0)
-	dir := filepath.Dir(here)
-	path = filepath.Join(dir, "image", "build")
-	sum := sha256.New()
-	for _, file := range []string{path,
-		filepath.Join(dir, "..", "internal/testing/redisproc/shim/clock.c")} {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return "", "", err
-		}
-		sum.Write(text)
-	}
-	return path, fmt.Sprintf("%s:%x", localImage, sum.Sum(nil)[:6]), nil
+// builtImageName returns the name for an image that is built here. It changes whenever the script
+// or the clock shim changes.
+func builtImageName() string {
+	sum := sha256.Sum256(append([]byte(buildScript), redisproc.ClockSource...))
+	return fmt.Sprintf("%s:%x", localImage, sum[:6])
 }
 
 func hasImage(image string) bool {

@@ -20,6 +20,8 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 	"github.com/testcontainers/testcontainers-go"
+
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
 // faultTimeout limits each fault operation, and each step of starting or removing a node.
@@ -176,7 +178,7 @@ func (n *Node) files(image string) ([]testcontainers.ContainerFile, error) {
 	if !n.settings.clock || strings.HasPrefix(image, localImage+":") {
 		return nil, nil
 	}
-	shim, err := compiledShim()
+	shim, err := redisproc.ClockShim()
 	if err != nil {
 		return nil, err
 	}

@@ -17,8 +17,10 @@ import (
 // not use WithClock.
 var ErrNoCompiler = errors.New("redisproc: no C compiler")
 
+// ClockSource is the C source of the shim: a preloaded library that shifts a server's wall clock.
+//
 //go:embed shim/clock.c
-var clockSource []byte
+var ClockSource []byte
 
 // StepClock moves the node's wall clock by d, which may be negative, in addition to earlier steps.
 // The node's next reply uses the new time. Its monotonic clock does not change. The offset survives
@@ -50,7 +52,7 @@ func (n *Node) writeClock(offset time.Duration) error {
 
 // installClock writes the shim and an initial offset of zero to the node's home directory.
 func (n *Node) installClock() error {
-	shim, err := clockShim()
+	shim, err := ClockShim()
 	if err != nil {
 		return err
 	}
@@ -71,9 +73,9 @@ func (n *Node) clockEnv() []string {
 	}
 }
 
-// clockShim compiles the shim once per program and keeps the result in memory, so that no file
+// ClockShim compiles the shim once per program and keeps the result in memory, so that no file
 // outlives the nodes.
-var clockShim = sync.OnceValues(func() ([]byte, error) {
+var ClockShim = sync.OnceValues(func() ([]byte, error) {
 	if runtime.GOOS != "linux" {
 		return nil, fmt.Errorf("redisproc: WithClock: %w on %s", errors.ErrUnsupported,
 			runtime.GOOS)
@@ -92,7 +94,7 @@ var clockShim = sync.OnceValues(func() ([]byte, error) {
 
 func compileShim(cc, dir string) ([]byte, error) {
 	source, object := filepath.Join(dir, "clock.c"), filepath.Join(dir, "clock.so")
-	if err := os.WriteFile(source, clockSource, 0o600); err != nil {
+	if err := os.WriteFile(source, ClockSource, 0o600); err != nil {
 		return nil, err
 	}
 	out, err := exec.Command(cc, "-O2", "-Wall", "-shared", "-fPIC", "-o", object, source).
