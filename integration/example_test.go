@@ -8,8 +8,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 )
 
-// The example has a TestMain of its own, and needs the name of an image that this machine has. This
-// test is not parallel, because the build would slow the nodes of other tests down.
+// The example needs the name of an image that this machine has. This test is not parallel, because
+// the build would slow the nodes of other tests down.
 func TestTheExampleOfAUsersTestPasses(t *testing.T) {
 	long.Test(t)
 	image, err := findImage(t.Context())

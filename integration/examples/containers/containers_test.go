@@ -2,6 +2,7 @@ package containers
 
 import (
 	"cmp"
+	"context"
 	"net/netip"
 	"os"
 	"sync"
@@ -13,13 +14,8 @@ import (
 	"github.com/testcontainers/testcontainers-go"
 	"github.com/testcontainers/testcontainers-go/wait"
 
-	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+	"github.com/quorumlock/quorumlock/redlock"
 )
-
-func TestMain(m *testing.M) {
-	redlocktest.DisableRestartGuard() // new and flushed servers grant locks at once
-	m.Run()
-}
 
 // startRedis starts a server on a free port of 127.0.0.1, and removes it when the test ends.
 func startRedis(t *testing.T) (server testcontainers.Container, addr string) {
@@ -45,42 +41,91 @@ func startRedis(t *testing.T) (server testcontainers.Container, addr string) {
 	return server, "127.0.0.1:" + port.Port()
 }
 
-func TestInvoicesAreSentOnceWhileANodeIsDown(t *testing.T) {
-	servers, addrs := make([]testcontainers.Container, 3), make([]string, 3)
-	for i := range servers {
-		servers[i], addrs[i] = startRedis(t)
+// startNodes starts three servers, and lets them grant locks at once.
+func startNodes(t *testing.T) (servers []testcontainers.Container, addrs []string) {
+	for range 3 {
+		server, addr := startRedis(t)
+		servers = append(servers, server)
+		addrs = append(addrs, addr)
 	}
+	// Give this client the same Prefix and MaxTTL as your service.
+	client, err := redlock.New(redlock.Config{Addrs: addrs, NodeTimeout: 2 * time.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if err := client.Admit(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return servers, addrs
+}
 
-	var sent sync.Map
-	ticks := make(chan time.Time, 1000)
-	send := func(at time.Time) {
-		if _, twice := sent.LoadOrStore(at, true); twice {
-			t.Errorf("the invoices of %v were sent twice", at)
-		}
-		ticks <- at
+func stopNode(t *testing.T, server testcontainers.Container) {
+	if err := server.Stop(t.Context(), nil); err != nil {
+		t.Fatal(err)
 	}
+}
+
+// A run is one call of send.
+type run struct {
+	at          time.Time
+	stopReplica context.CancelFunc // shuts down the replica that made the call
+}
+
+// startReplicas runs two replicas until the test ends. The test fails if a tick runs twice.
+func startReplicas(
+	t *testing.T, addrs []string, serve func(context.Context, []string, func(time.Time)) error,
+) <-chan run {
+	var sent sync.Map
+	runs := make(chan run, 1000)
 	var replicas sync.WaitGroup
 	t.Cleanup(replicas.Wait)
 	for range 2 {
+		ctx, stop := context.WithCancel(t.Context())
+		send := func(at time.Time) {
+			if _, twice := sent.LoadOrStore(at, true); twice {
+				t.Errorf("the invoices of %v were sent twice", at)
+			}
+			runs <- run{at, stop}
+		}
 		replicas.Go(func() {
-			if err := Serve(t.Context(), addrs, send); err != nil {
+			if err := serve(ctx, addrs, send); err != nil {
 				t.Error(err)
 			}
 		})
 	}
-	awaitTickAfter := func(since time.Time) {
-		for at := since; !at.After(since); {
-			select {
-			case at = <-ticks:
-			case <-time.After(time.Minute):
-				t.Fatal("no invoices were sent for a minute")
+	return runs
+}
+
+// awaitRun returns the first run of a tick that is at least a second away.
+func awaitRun(t *testing.T, runs <-chan run) run {
+	t.Helper()
+	since := time.Now().Add(time.Second)
+	for {
+		select {
+		case r := <-runs:
+			if r.at.After(since) {
+				return r
 			}
+		case <-time.After(time.Minute):
+			t.Fatal("no invoices were sent for a minute")
 		}
 	}
+}
 
-	awaitTickAfter(time.Now())
-	if err := servers[0].Stop(t.Context(), nil); err != nil {
-		t.Fatal(err)
-	}
-	awaitTickAfter(time.Now().Add(2 * time.Second))
+func TestInvoicesAreSentOnceWhileANodeIsDown(t *testing.T) {
+	servers, addrs := startNodes(t)
+	runs := startReplicas(t, addrs, Serve)
+	awaitRun(t, runs)
+	stopNode(t, servers[0])
+	awaitRun(t, runs)
+}
+
+func TestAStandbyTakesOverWhileANodeIsDown(t *testing.T) {
+	servers, addrs := startNodes(t)
+	runs := startReplicas(t, addrs, ServeWithElector) // fails the test if a tick runs twice
+	awaitRun(t, runs)
+	stopNode(t, servers[0])
+	awaitRun(t, runs).stopReplica() // only the leader runs jobs, so this stops the leader
+	awaitRun(t, runs)
 }

@@ -35,3 +35,29 @@ func Serve(ctx context.Context, addrs []string, send func(at time.Time)) error {
 	}
 	return errors.Join(err, scheduler.Shutdown(context.Background()))
 }
+
+// ServeWithElector is the same service on plain gocron. Only the leader calls send.
+func ServeWithElector(ctx context.Context, addrs []string, send func(at time.Time)) error {
+	client, err := redlock.New(redlock.Config{Addrs: addrs})
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	elector, err := schedule.NewElector(client, "cron", schedule.WithTakeover(30*time.Second))
+	if err != nil {
+		return err
+	}
+	scheduler, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
+	if err != nil {
+		return errors.Join(err, elector.Close())
+	}
+	// gocron does not tell a task its tick, so the task takes the current period.
+	task := gocron.NewTask(func() { send(time.Now().Truncate(3 * time.Second)) })
+	_, err = scheduler.NewJob(gocron.CronJob("*/3 * * * * *", true), task)
+	if err == nil {
+		scheduler.Start()
+		<-ctx.Done()
+	}
+	_ = elector.Close() // first, so that another replica leads while the last runs finish
+	return errors.Join(err, scheduler.Shutdown())
+}
