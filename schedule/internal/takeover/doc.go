@@ -20,6 +20,8 @@
 //
 //   - The leader that failed has started any job since the tick was due, or just before. A standby
 //     cannot see which job, so the tick may only have been queued there.
+//   - That leader has stored a mark on a minority of the nodes. One mark counts as a run.
+//   - gocron asked just after another call had waited in vain, which may have delayed this one.
 //   - The tick was not due in the first 250 ms of a second.
 //   - gocron did not ask within 250 ms of the tick, because the process started later or an earlier
 //     call was waiting.
