@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -85,8 +87,8 @@ func (c *Client) close(ctx context.Context) error {
 			held = append(held, hold)
 		}
 	}
-	c.calls.Go(func() { c.logWorkInProgress(held) }) // a blocked log must not delay the releases
 	errs := []error{c.releaseAll(ctx, held)}
+	c.logWorkInProgress(ctx, held)
 	// Calls in flight finish within this time, unless one of Config.Redis blocks for longer.
 	ctx, cancel := context.WithTimeout(ctx, 4*c.engine.NodeTimeout())
 	defer cancel()
@@ -100,11 +102,16 @@ func (c *Client) close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// maxLoggedNames limits the names in a warning about many locks.
-const maxLoggedNames = 10
+const (
+	// maxLoggedNames limits the names in a warning about many locks.
+	maxLoggedNames = 10
+	// maxLogWait is how long Close waits for its warning. The process may exit next, but a blocked
+	// log must not use up its time for that.
+	maxLogWait = 250 * time.Millisecond
+)
 
 // logWorkInProgress warns if Close releases locks whose Do has not returned.
-func (c *Client) logWorkInProgress(held []closedHold) {
+func (c *Client) logWorkInProgress(ctx context.Context, held []closedHold) {
 	var names []string
 	for _, h := range held {
 		if h.inUse {
@@ -115,9 +122,14 @@ func (c *Client) logWorkInProgress(held []closedHold) {
 		return
 	}
 	slices.Sort(names)
-	c.log.Warn("redlock: client closed during Do; the next holder may overlap its work, so wait for"+
-		" Do to return before Close", "locks", len(names),
-		"names", names[:min(len(names), maxLoggedNames)])
+	logged := make(chan struct{})
+	go func() {
+		defer close(logged)
+		c.log.Warn("redlock: client closed during Do; the next holder may overlap its work, so wait"+
+			" for Do to return before Close", "locks", len(names),
+			"names", names[:min(len(names), maxLoggedNames)])
+	}()
+	clock.SleepUnless(ctx, maxLogWait, logged)
 }
 
 // closeWindow is the number of releases that Close keeps in flight. Without a limit, most releases
