@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -179,14 +181,19 @@ func TestAnOverloadedNameStaysInUse(t *testing.T) {
 	onDistantNodes(t, func(f *fixture, p *process) {
 		const calls = 1000
 		var lateWins atomic.Int32
+		requests := make([]func() context.Context, calls/2) // each makes two calls
+		for i := range requests {
+			requests[i] = sync.OnceValue(func() context.Context { return f.withTimeout(time.Second) })
+		}
 		errs := callEvery(hotTrip/7, calls, func(i int) error {
-			l, err := p.Lock(f.withTimeout(time.Second), "k")
+			l, err := p.Lock(requests[i/2](), "k")
 			if err != nil {
 				return err
 			}
 			if i >= calls/2 {
 				lateWins.Add(1)
 			}
+			time.Sleep(time.Millisecond)
 			return l.Unlock(f.Context())
 		})
 		if got := lateWins.Load(); got < 8 {
@@ -233,5 +240,37 @@ func TestWaitsThatTimeOutTogetherAreNoOverload(t *testing.T) {
 		if !slices.IsSorted(tokens) {
 			f.Errorf("got the fencing tokens %v, want them in the order of the calls", tokens)
 		}
+	})
+}
+
+func TestAReleasedWinDoesNotHideSilentNodes(t *testing.T) {
+	t.Parallel()
+	onDistantNodes(t, func(f *fixture, p *process) {
+		time.AfterFunc(hotTrip/2, func() { freeze(2*time.Second, f.nodes...) })
+		errs := callEvery(time.Millisecond, 2, func(int) error {
+			return p.Do(f.withTimeout(time.Second), "k", workFor(0))
+		})
+		f.wantErr(errs[1], redlock.ErrNoQuorum, context.DeadlineExceeded)
+	})
+}
+
+// The first call gives up just before its dead connection is noticed and replaced.
+func TestWaitingTriesOutlastADeadConnection(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		link := f.nodes[0].Link()
+		cfg := redlock.Config{DisableRestartGuard: true, Logger: new(logBuffer).logger()}
+		u := &user{Client: openOn(f.T, cfg, []redisnode.Node{connectingNode{link}}, &machine{})}
+		f.warmUp(u)
+		link.Faults().LoseRequests(fakenode.Next(1))
+		errs := callEvery(time.Millisecond, 3, func(i int) error {
+			if i > 0 {
+				return f.tryLock(u, "k")
+			}
+			_, err := u.TryLock(f.withTimeout(defaultTimeout*9/10), "k")
+			return err
+		})
+		f.wantErr(errs[1], redlock.ErrHeld)
+		f.wantErr(errs[2])
 	})
 }

@@ -83,4 +83,13 @@ var hotNameMutants = []Mutant{
 		Package: "./redlock",
 		Run:     "^TestWaitsThatTimeOutTogetherAreNoOverload$",
 	},
+	{
+		Name:    "hot name: a shared try fails at once",
+		Rule:    "the calls behind a canceled try outlast a dead connection",
+		File:    "redlock/acquire.go",
+		Old:     "!c.isKnownSilent()",
+		New:     "false",
+		Package: "./redlock",
+		Run:     "^TestWaitingTriesOutlastADeadConnection$",
+	},
 }
