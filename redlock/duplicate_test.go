@@ -48,25 +48,33 @@ func TestADuplicateAnswersNoReadUntilItsAddressIsBack(t *testing.T) {
 	})
 }
 
-// A splitAddress has connections to two servers. One describes itself, and the other gets batches.
+// A splitAddress can have connections to two servers: one describes itself, and the other gets the
+// batches. Neither shows a master_replid, so an admission does not describe the server again.
 type splitAddress struct {
-	redisnode.Node
-	batches *fakenode.Link
+	*fakenode.Link
+	batches *fakenode.Node
+}
+
+func (a splitAddress) Describe(ctx context.Context) (redisnode.ServerInfo, error) {
+	server, err := a.Link.Describe(ctx)
+	return redisnode.ServerInfo{RunID: server.RunID, Role: server.Role}, err
 }
 
 func (a splitAddress) Exec(ctx context.Context, batch *redisnode.Batch) error {
-	return a.batches.Exec(ctx, batch)
+	err := a.batches.Exec(ctx, batch)
+	batch.Replication = "role:master\r\nrun_id:" + a.batches.RunID() + "\r\n"
+	return err
 }
 
 func TestAnAddressThatMovesDuringTheHandshakeGetsNoVote(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		f.admitAll()
-		f.nodes[2].Faults().Down(true)
-		split := splitAddress{Node: f.nodes[0].Link(), batches: f.nodes[1].Link()}
-		nodes := []redisnode.Node{split, f.nodes[1].Link(), f.nodes[2].Link()}
-		c := openOn(f.T, redlock.Config{Logger: new(logBuffer).logger()}, nodes, &machine{})
-		_, err := c.TryLock(f.Context(), "k")
-		f.wantErr(err, redlock.ErrNoQuorum)
-	})
+	for reached, want := range [][]error{nil, {redlock.ErrNoQuorum, context.DeadlineExceeded}} {
+		inBubble(t, 2, func(f *fixture) {
+			nodes := []redisnode.Node{splitAddress{f.nodes[0].Link(), f.nodes[reached]},
+				splitAddress{f.nodes[1].Link(), f.nodes[1]}}
+			c := openOn(f.T, redlock.Config{Logger: new(logBuffer).logger()}, nodes, &machine{})
+			_, err := c.Lock(f.withTimeout(2*redlock.DefaultTTL), "k")
+			f.wantErr(err, want...)
+		})
+	}
 }
