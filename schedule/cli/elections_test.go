@@ -78,6 +78,26 @@ func TestWatchFollowsTheLeader(t *testing.T) {
 	})
 }
 
+// Until their quarantine ends, such nodes have no trace of the election.
+func TestWatchFollowsAnElectionThroughALossOfData(t *testing.T) {
+	t.Parallel()
+	for _, downtime := range []time.Duration{time.Millisecond, 2 * time.Second} {
+		t.Run(downtime.String(), func(t *testing.T) {
+			withNodes(t, func(s *service) {
+				s.elect("web-1")
+				const stop = 2100 * time.Millisecond
+				for i := range 3 {
+					time.AfterFunc(stop, s.nodes.Node(i).Stop)
+					time.AfterFunc(stop+downtime, s.nodes.Node(i).StartEmpty)
+				}
+				got := s.call("watch", "cron", "-for=30s")
+				got.want(s.T, exitOK, "cron: no leader", "leader     election cron: led by web-1")
+				got.lacks(s.T, "free")
+			})
+		})
+	}
+}
+
 func TestFreeSaysHowToEndALease(t *testing.T) {
 	withNodes(t, func(s *service) {
 		s.elect("web-1")

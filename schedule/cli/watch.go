@@ -14,15 +14,21 @@ type snapshot struct {
 	status redlock.Status
 	err    error
 
-	election *election // of the same name; nil unless there is one, and the lock is free
+	election   *election // of the same name; nil unless there is one, and the lock is free
+	isElection bool      // stays true if the nodes fail or lose their data
 }
 
-func readSnapshot(ctx context.Context, c *redlock.Client, name string) *snapshot {
-	s := &snapshot{}
+// readSnapshot reads a lock, and the election of its name. before is nil for the first read.
+func readSnapshot(ctx context.Context, c *redlock.Client, name string, before *snapshot) *snapshot {
+	s := &snapshot{isElection: before != nil && before.isElection}
 	s.status, s.err = inspectLock(ctx, c, name)
 	s.at = time.Now()
-	if s.isFree() {
-		s.election = findElection(ctx, c, name)
+	if !s.isFree() {
+		return s
+	}
+	if e := readElection(ctx, c, name); s.isElection || e.Exists() {
+		s.isElection = true
+		s.election = &e
 	}
 	return s
 }
@@ -99,7 +105,7 @@ func (t *tool) watch(ctx context.Context) error {
 		if before == nil {
 			poll = first
 		}
-		now := readSnapshot(poll, c, t.args[0])
+		now := readSnapshot(poll, c, t.args[0], before)
 		switch {
 		case poll.Err() != nil:
 			return nil
