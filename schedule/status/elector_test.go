@@ -109,6 +109,17 @@ func TestALeaderBehindABrokenLinkIsUnknown(t *testing.T) {
 	})
 }
 
+func TestALastStartThatCannotBeReadIsNotKnown(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		c := f.candidate("web-1", "cron")
+		must(f, c.elector.IsLeader(f.Context()))
+		for _, n := range f.nodes {
+			n.Refuse("ERR failed", "lasttick")
+		}
+		c.page().says("Not known").lacks("None recorded")
+	})
+}
+
 func TestTheHandlersOfAnElectorAnswerWhileRedisHangs(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.config.NodeTimeout = 2 * time.Second

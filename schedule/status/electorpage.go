@@ -63,7 +63,7 @@ func (v electionView) election() election {
 		if !last.After(v.now) { // one node's clock can be ahead
 			e.Ago = v.timer(last)
 		}
-	case v.state.Answered():
+	case v.state.LacksLastStart():
 		e.LastStart = "None recorded"
 	default:
 		e.LastStart = "Not known"

@@ -55,6 +55,14 @@ func (s State) LastStart() (last time.Time) {
 	return last
 }
 
+// LacksLastStart reports whether a majority has answered that it stores no start.
+func (s State) LacksLastStart() bool {
+	if !s.Exists() {
+		return s.Answered()
+	}
+	return len(s.Marks) >= s.Lease.Quorum && s.LastStart().IsZero()
+}
+
 func (s State) answers() (n int) {
 	for _, node := range s.Lease.PerNode {
 		if node.Err == nil {
