@@ -146,6 +146,19 @@ func TestTheHandlersOfAnElectorAnswerWhileRedisHangs(t *testing.T) {
 	})
 }
 
+func TestThePageOfAnElectorHasTheStepsForMissingRedisReplicas(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		f.nodes = f.nodes[:1]
+		f.addressed = true
+		f.nodes[0].ShowReplicas(1, 0)
+		c := f.candidate("web-1", "cron")
+		f.nodes[0].ShowReplicas(0, 0)
+		f.nodes[0].ShowSilentReplicas(1)
+		f.until("00:01:00")
+		c.page().says("Follow the steps", "#removing-redis-replicas").lacks("list of jobs")
+	})
+}
+
 func TestAnElectorOnNewNodesIsStarting(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.newNodes = true

@@ -31,7 +31,7 @@ func (all nodes) outageNotice() string {
 			"Wait, and the jobs resume by themselves."
 	case len(missing) > 0:
 		return "Redis replicas are missing at " + missing.notVoting() + effect +
-			"Follow the steps that the list of jobs shows beside that address."
+			"Follow the steps that the main page shows beside that address."
 	case endsByItself:
 		return "Redis has restarted, failed over or been flushed, so jobs wait until any earlier lock" +
 			" has expired. They resume by themselves: do not restart Redis."
