@@ -62,6 +62,8 @@ func parseAddr(addr string) (*redis.Options, string, error) {
 	switch {
 	case problem == "":
 		return options, safetext.Text(parts.validName(addr)), nil
+	case hasListBracket(addr):
+		problem = problemBrackets
 	case !strings.ContainsAny(addr, "=/"): // the patterns below are slow on a huge text
 	case sentinelSetting.MatchString(addr):
 		problem = problemSentinel

@@ -79,6 +79,8 @@ const (
 	problemVariable    = "it contains an unexpanded variable"
 	problemUnknownPort = "the port is neither a number from 1 to 65535 nor a known service;" +
 		" write host:port, as in host:6379"
+	problemBrackets = "it has a bracket of a list; remove the brackets and any quotes, and pass" +
+		" each address separately"
 	problemSentinel = "for Sentinel, pass a failover client from redis.NewFailoverClient in" +
 		" Config.Redis; the command needs the primary's address"
 )
@@ -106,6 +108,15 @@ var sentinelSetting = regexp.MustCompile(
 
 // optionName matches what an error may show as the name of an option.
 var optionName = regexp.MustCompile(`^[A-Za-z_]{1,40}$`)
+
+// bracketedHost matches the start of an IPv6 address, or of another host in brackets with a port.
+var bracketedHost = regexp.MustCompile(`^\[([[:xdigit:]]*:[[:xdigit:]]*:|[^\[\]]*\]:)`)
+
+// hasListBracket reports whether an invalid address begins or ends a list such as [a:1,b:1].
+func hasListBracket(addr string) bool {
+	return strings.HasPrefix(addr, "[") && !bracketedHost.MatchString(addr) ||
+		strings.HasSuffix(addr, "]") && strings.Count(addr, "]") > strings.Count(addr, "[")
+}
 
 // dialProblem is like hostPortProblem, but also rejects a service name unknown to this machine.
 func dialProblem(hostPort string) string {
