@@ -31,7 +31,8 @@ func (v view) buttons(j *job, may func(action string) bool) (all []button) {
 		all = append(all, button{"Rerun the tick of " + v.formatTime(t.At),
 			v.actionURL(j.Name, "do", command.Rerun, t.At)})
 	}
-	add(j.Running || len(j.cancelable()) > 0, command.Cancel, "Cancel run")
+	hasRun := j.Running || len(j.cancelable()) > 0
+	add(hasRun && j.obstacles.Cancel == nil, command.Cancel, "Cancel run")
 	add(len(j.MayBeWaiting()) > 0 && !j.removed, command.Drop, "Drop waiting ticks")
 	all = append(all, v.owedButtons(j, may)...)
 	add(!j.removed && !j.isInArrears(v.now), command.Run, "Run now")
