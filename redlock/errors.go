@@ -3,15 +3,12 @@ package redlock
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
-	"github.com/quorumlock/quorumlock/internal/redisnode"
-	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -144,7 +141,7 @@ func (e *RoundError) writeVotes(b *strings.Builder) {
 			fmt.Fprintf(b, " (%s)", e.detail)
 		} else if e.Nodes == 1 && !slices.Contains(e.kinds, ErrClosed) &&
 			slices.ContainsFunc(e.Errs, isUnavailable) {
-			b.WriteString(" (Redis is unavailable)")
+			fmt.Fprintf(b, " (%s)", diagnosis.Of(e.Errs[0].Err).Headline)
 		}
 		return
 	}
@@ -274,66 +271,4 @@ func withOp(op, name string, err error) error {
 		op = fmt.Sprintf("%s %q", op, name)
 	}
 	return &invalidError{op: op, text: refused.text}
-}
-
-// explanations say what each Redis error code means for a lock, and what to do.
-var explanations = []struct{ code, meaning string }{
-	{"MOVED", "the keys are on another member of the Redis Cluster (if this persists, check that" +
-		` Prefix has a hash tag, such as "{myapp}:")`},
-	{"ASK", "the keys are being moved to another member of the Redis Cluster"},
-	{"TRYAGAIN", "the keys are being moved to another member of the Redis Cluster"},
-	{"CROSSSLOT", `a Redis Cluster needs a hash tag in the key prefix, such as Prefix: "{myapp}:"`},
-	{"CLUSTERDOWN", "the Redis Cluster is down"},
-	{"ERR SELECT is not allowed", "a Redis Cluster has only database 0 (remove the database number" +
-		" from the address, and separate applications by Prefix)"},
-	{"ERR DB index", "has no database with this number, and a Valkey cluster has only database 0" +
-		" unless cluster-databases is set (remove the database number from the address, and" +
-		" separate applications by Prefix)"},
-	{"READONLY", "a replica or a read-only server"},
-	{"NOAUTH", "requires a password (note the colon in redis://:password@host)"},
-	{"WRONGPASS", "refused the password"},
-	{"NOPERM", "the user lacks permissions, see docs/redis.md"},
-	{"WRONGTYPE", "the name is in use for something that is not a lock"},
-	{"OOM", "out of memory"},
-	{"MISCONF", "refuses writes"},
-	{"LOADING", "still loading its data"},
-	{"BUSY", "busy running a script"},
-	{"NOREPLICAS", "refuses writes without enough replicas"},
-	{"ERR unknown command", "does not run scripts; it may be a sentinel or a proxy"},
-	{"MASTERDOWN", "a replica that has lost its primary"},
-}
-
-// refusedInScript matches the replies to a script whose command is forbidden in scripts, or was
-// renamed. They do not name the command.
-var refusedInScript = regexp.MustCompile(`command (is not allowed|called) from (Lua )?script`)
-
-// explain prefixes a node's error reply with its explanation. It also makes the text safe to print,
-// because a node can reply with arbitrary bytes.
-func explain(err error) error {
-	text := err.Error()
-	var reply interface {
-		error
-		RedisError() // go-redis marks server replies with this method
-	}
-	if errors.As(err, &reply) {
-		text = reply.Error() // without the context that this library added
-	}
-	code := redisnode.ErrorCode(text)
-	if errors.Is(err, syscall.EPIPE) { // the user's own client has discarded the server's reason
-		err = fmt.Errorf("closed the connection (if this persists, check its maxclients): %w", err)
-	}
-	if refusedInScript.MatchString(text) {
-		err = fmt.Errorf("refuses a command in scripts, probably TIME (allow it, or use a server"+
-			" that does; see docs/redis.md): %w", err)
-	}
-	for _, e := range explanations {
-		if e.code == code || strings.HasPrefix(text, e.code+" ") {
-			err = fmt.Errorf("%s: %w", e.meaning, err)
-			break
-		}
-	}
-	if code == "MOVED" || code == "CROSSSLOT" {
-		err = redisnode.Mark(err, redisnode.ErrNeedsHashTag)
-	}
-	return safetext.Error(err)
 }

@@ -234,10 +234,10 @@ func TestTheLogNamesAMissingPassword(t *testing.T) {
 		}
 		a := f.process(redlock.Config{})
 		err := f.tryLock(&a.user, "k")
-		if text := fmt.Sprint(err); !strings.Contains(text, ": lock: requires a password (") {
+		if text := fmt.Sprint(err); !strings.Contains(text, ": lock: requires a password: ") {
 			t.Errorf("got %q, want it to mention the missing password", text)
 		}
-		if text := a.log.String(); !strings.Contains(text, `"redlock: node not usable: NOAUTH`) ||
+		if text := a.log.String(); !strings.Contains(text, `error="requires a password`) ||
 			strings.Contains(text, "independent") {
 			t.Errorf("got log %s, want only the missing password", text)
 		}

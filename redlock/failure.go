@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/quorumlock/quorumlock/internal/diagnosis"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -65,7 +66,7 @@ func (c *Client) roundError(op, name string, errs []quorum.NodeErr) *RoundError 
 		self: c.cfg.Identity}
 	for _, err := range errs {
 		e.Errs = append(e.Errs,
-			&NodeError{Node: c.engine.NodeName(err.Node), Op: op, Err: explain(err.Err)})
+			&NodeError{Node: c.engine.NodeName(err.Node), Op: op, Err: diagnosis.Explain(err.Err)})
 	}
 	return e
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
@@ -57,7 +58,7 @@ func (c *Client) Nodes(ctx context.Context) []NodeStatus {
 			s.Warnings = slices.Concat(r.Warnings, unsafeLists)
 		}
 		if r.Err != nil {
-			s.Err = &NodeError{Node: s.Node, Op: "vote", Err: explain(r.Err)}
+			s.Err = &NodeError{Node: s.Node, Op: "vote", Err: diagnosis.Explain(r.Err)}
 		}
 		all = append(all, s)
 	}
@@ -132,7 +133,8 @@ func (c *Client) Admit(ctx context.Context, nodes ...string) error {
 		return errors.Join(faults...)
 	}
 	for _, err := range c.engine.Admit(ctx, selected) {
-		node := &NodeError{Node: c.engine.NodeName(err.Node), Op: "admit", Err: explain(err.Err)}
+		node := &NodeError{Node: c.engine.NodeName(err.Node), Op: "admit",
+			Err: diagnosis.Explain(err.Err)}
 		faults = append(faults, node)
 	}
 	return errors.Join(faults...)

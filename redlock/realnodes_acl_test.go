@@ -207,7 +207,7 @@ func TestRealACLWithoutScriptsIsLoggedAtStartup(t *testing.T) {
 	var log logBuffer
 	f.open(redlock.Config{Addrs: f.asUser(), Logger: log.logger()})
 	waitUntil(t, "the log names the missing permission", func() bool {
-		return strings.Contains(log.String(), "node not usable: admission: NOPERM")
+		return strings.Contains(log.String(), "not usable: admission: NOPERM")
 	})
 	if strings.Contains(log.String(), "connected to a node") ||
 		strings.Contains(log.String(), "node is in quarantine") {

@@ -327,7 +327,7 @@ groups:
             {{ if gt .Value 0.0 }}It votes again by itself in about {{ .Value | humanizeDuration }}.{{ else }}If they were
             removed permanently, and if no other server is the primary,
             {{ .Labels.quorumlock_remedy }}.{{ end }} {{ end -}}
-            `quorumlock nodes` names the cause. Restore Redis, but restart no server that is
+            `quorumlock nodes` names the cause and the remedy. Restart no server that is
             healthy. The jobs then resume by themselves.
             See docs/on-call.md#there-is-no-quorum.
 
@@ -347,7 +347,7 @@ groups:
         annotations:
           summary: "If one more Redis node fails, locks and ticks will lose their quorum"
           description: >-
-            `quorumlock nodes` shows which node does not vote, and why. Restore that node, and
+            `quorumlock nodes` shows which node does not vote, and why. Fix that fault, and
             restart no other until it has voted for 10 s.
 
       # The next three alerts need status.ForElector. None looks for two leaders, because scrapes are

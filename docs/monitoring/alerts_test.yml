@@ -303,14 +303,14 @@ tests:
           - exp_labels: { severity: page, job: shop }
             exp_annotations:
               summary: "Redis is unavailable. Locks cannot be acquired, and ticks are being missed or lost"
-              description: "r:1 is missing Redis replicas. It votes again by itself in about 43s. `quorumlock nodes` names the cause. Restore Redis, but restart no server that is healthy. The jobs then resume by themselves. See docs/on-call.md#there-is-no-quorum."
+              description: "r:1 is missing Redis replicas. It votes again by itself in about 43s. `quorumlock nodes` names the cause and the remedy. Restart no server that is healthy. The jobs then resume by themselves. See docs/on-call.md#there-is-no-quorum."
       - eval_time: 4m
         alertname: NoQuorum
         exp_alerts:
           - exp_labels: { severity: page, job: shop }
             exp_annotations:
               summary: "Redis is unavailable. Locks cannot be acquired, and ticks are being missed or lost"
-              description: "r:1 is missing Redis replicas. If they were removed permanently, and if no other server is the primary, follow docs/redis.md#removing-redis-replicas. `quorumlock nodes` names the cause. Restore Redis, but restart no server that is healthy. The jobs then resume by themselves. See docs/on-call.md#there-is-no-quorum."
+              description: "r:1 is missing Redis replicas. If they were removed permanently, and if no other server is the primary, follow docs/redis.md#removing-redis-replicas. `quorumlock nodes` names the cause and the remedy. Restart no server that is healthy. The jobs then resume by themselves. See docs/on-call.md#there-is-no-quorum."
 
   - name: two of three nodes fail in turn; neither OpenTelemetry nor a healthy service hides the outage
     interval: 1m
@@ -335,14 +335,14 @@ tests:
           - exp_labels: { severity: ticket, job: shop }
             exp_annotations:
               summary: "If one more Redis node fails, locks and ticks will lose their quorum"
-              description: "`quorumlock nodes` shows which node does not vote, and why. Restore that node, and restart no other until it has voted for 10 s."
+              description: "`quorumlock nodes` shows which node does not vote, and why. Fix that fault, and restart no other until it has voted for 10 s."
       - eval_time: 25m
         alertname: NoQuorum
         exp_alerts:
           - exp_labels: { severity: page, job: shop }
             exp_annotations:
               summary: "Too few Redis nodes are available (1). Locks cannot be acquired, and ticks are being missed or lost"
-              description: "`quorumlock nodes` names the cause. Restore Redis, but restart no server that is healthy. The jobs then resume by themselves. See docs/on-call.md#there-is-no-quorum."
+              description: "`quorumlock nodes` names the cause and the remedy. Restart no server that is healthy. The jobs then resume by themselves. See docs/on-call.md#there-is-no-quorum."
       - { eval_time: 25m, alertname: NoNodeToSpare, exp_alerts: [] }
 
   - name: one of two clients loses its quorum, and raises one alert although it is reported twice
@@ -362,7 +362,7 @@ tests:
           - exp_labels: { severity: page, job: shop, quorumlock_quorum: orders }
             exp_annotations:
               summary: "Redis is unavailable. Locks cannot be acquired, and ticks are being missed or lost"
-              description: "`quorumlock nodes` names the cause. Restore Redis, but restart no server that is healthy. The jobs then resume by themselves. See docs/on-call.md#there-is-no-quorum."
+              description: "`quorumlock nodes` names the cause and the remedy. Restart no server that is healthy. The jobs then resume by themselves. See docs/on-call.md#there-is-no-quorum."
 
   - name: three voting nodes of four raise NoNodeToSpare; a single-node setup does not
     interval: 1m
@@ -381,7 +381,7 @@ tests:
           - exp_labels: { severity: ticket, job: shop }
             exp_annotations:
               summary: "If one more Redis node fails, locks and ticks will lose their quorum"
-              description: "`quorumlock nodes` shows which node does not vote, and why. Restore that node, and restart no other until it has voted for 10 s."
+              description: "`quorumlock nodes` shows which node does not vote, and why. Fix that fault, and restart no other until it has voted for 10 s."
 
   - name: the replicas of one service stop in turn
     interval: 1m

@@ -19,7 +19,7 @@ const (
 var causes = map[Cause]struct{ name, text string }{
 	CauseSource: {"source", "the source of jobs could not be read"},
 	CauseSlot:   {"slot", "no slot became free in time"},
-	CauseQuorum: {"quorum", "Redis was unavailable"},
+	CauseQuorum: {"quorum", "Redis was unavailable or refused requests"},
 }
 
 // Name returns one word for programs, or "" if the cause is unknown.

@@ -144,8 +144,8 @@ func TestAnIdleClientWarnsOnceOfARedisReplica(t *testing.T) {
 		for _, wait := range []time.Duration{time.Second, time.Minute} {
 			time.Sleep(wait)
 			text := log.String()
-			if strings.Count(text, "WARN") != 1 || !strings.Contains(text, "List only the primary") {
-				t.Errorf("after %v, want one warning with the remedy:\n%s", wait, text)
+			if strings.Count(text, "WARN") != 2 || strings.Count(text, `advice="point the client`) != 1 {
+				t.Errorf("after %v, want one warning for the node, and one for the quorum:\n%s", wait, text)
 			}
 		}
 	})
@@ -220,4 +220,28 @@ func TestSubscribingToANodeThatIsDownCausesNoFlood(t *testing.T) {
 			t.Errorf("got %d dials in 10s, want at most 50", got)
 		}
 	})
+}
+
+// Each call also reads INFO, which still works. That must not pass for a recovery.
+func TestABusyClientLogsARefusalOnceAndThenItsEnd(t *testing.T) {
+	t.Parallel()
+	for _, reply := range []string{"-NOPERM no\r\n", "-OOM no\r\n"} {
+		var state atomic.Pointer[serverState]
+		state.Store(new(serverState))
+		server := &oneThread{fault: func(words []string) string { return state.Load().reply(words) }}
+		withClient(t, server, pooledNode, func(c *redlock.Client, log *logtest.Buffer) {
+			untilGranted(c)
+			for ends, next := range []serverState{{"evalsha": reply}, {}} {
+				state.Store(&next)
+				for range 100 {
+					_, _ = c.TryLock(context.Background(), "k")
+					time.Sleep(300 * time.Millisecond)
+				}
+				text := log.String()
+				if strings.Count(text, "node not usable") != 1 || strings.Count(text, "restored") != ends {
+					t.Errorf("%q: want 1 warning and %d recoveries:\n%s", reply, ends, text)
+				}
+			}
+		})
+	}
 }

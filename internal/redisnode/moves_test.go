@@ -171,7 +171,7 @@ func TestADemotedPrimaryGetsAWarningOnlyIfItsAddressStays(t *testing.T) {
 			if took := untilGranted(c); took > 10*time.Second {
 				t.Errorf("got no lock for %v after the address moved", took)
 			}
-			if got := strings.Count(log.String(), "List only the primary"); got != want {
+			if got := strings.Count(log.String(), `advice="point the client`); got != want {
 				t.Errorf("got %d warnings in %v, want %d:\n%s", got, movesAfter, want, log)
 			}
 		})

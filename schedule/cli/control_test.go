@@ -276,7 +276,7 @@ func TestActionsOnAnUnknownJobOrWithoutAQuorum(t *testing.T) {
 		}
 		s.stopMajority()
 		for _, args := range jobViews {
-			s.call(args...).want(s.T, exitNoQuorum, "restore Redis")
+			s.call(args...).want(s.T, exitNoQuorum, "start this Redis server")
 		}
 		for _, args := range allActions("report") {
 			s.call(args...).want(s.T, exitNoQuorum, "nothing was changed", "quorumlock nodes")

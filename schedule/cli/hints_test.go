@@ -16,7 +16,7 @@ func TestCommandsSayThatTheNodesDoNotVote(t *testing.T) {
 	t.Parallel()
 	nodes := redisproc.ForTest(t, 1)
 	addrs := nodes.Addrs()
-	const unused, votes = `nothing is stored under the prefix "x:"`, "Redis is unavailable"
+	const unused, votes = `nothing is stored under the prefix "x:"`, "Redis is not ready yet"
 	c := newClient(t, redlock.Config{Addrs: addrs, TTL: time.Hour, NodeTimeout: time.Minute})
 	c.Nodes(t.Context())
 	call(t, addrs, "-prefix", "x:", "nodes").want(t, exitNoQuorum, unused)

@@ -120,9 +120,9 @@ func (e replicaWaitError) ReplicaWait() time.Duration { return time.Duration(e) 
 
 func TestNodesSaysWhetherAWaitForRedisReplicasEnds(t *testing.T) {
 	t.Parallel()
-	for wait, want := range map[time.Duration]string{time.Minute: "ends by itself", 0: "fix the"} {
+	for wait, want := range map[time.Duration]string{time.Minute: "ends by itself", 0: "steps"} {
 		err := &redlock.NodeError{Err: replicaWaitError(wait)}
-		if got := outageRemedy([]redlock.NodeStatus{{Err: err}}); !strings.Contains(got, want) {
+		if got := describeVotes([]redlock.NodeStatus{{Err: err}}); !strings.Contains(got, want) {
 			t.Errorf("wait of %v: got %q, want %q", wait, got, want)
 		}
 	}

@@ -43,8 +43,11 @@ func (t *tool) why(ctx context.Context) error {
 		}
 	}
 	switch {
-	case len(ticks) > 0, err != nil:
+	case err != nil:
 		return err
+	case len(ticks) > 0:
+		t.warnIfNoQuorum(ctx, c)
+		return nil
 	case s.isUnknownJob():
 		return t.noHistoryError(ctx, c, s.job, s.history)
 	}

@@ -100,6 +100,6 @@ func TestJoiningNodeIsNoFailure(t *testing.T) {
 		f.until("00:02:40")
 		f.freeze(0)
 		f.until("00:05:10")
-		get(f, status.Page(a.Scheduler), "/?job=sync").says("unavailable at node-0:6379.")
+		get(f, status.Page(a.Scheduler), "/?job=sync").says("unavailable at node-0:6379 (")
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/diagnosis"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -52,7 +53,16 @@ func (r *replica) notVotingReason(err error) string {
 	if wait, ok := errors.AsType[*quorum.WaitError](err); ok && !wait.Stepped && wait.Larger == 0 {
 		return "new or restarted, ready in " + formatDuration(wait.Left)
 	}
-	return excerpt(r.Explain(err).Error())
+	return excerpt(diagnosis.Describe(err).Error())
+}
+
+// Remedy says what to do about a node that does not vote while a majority does. Otherwise it
+// returns "", because the notice of an outage has the remedies.
+func (all nodes) Remedy(n node) string {
+	if n.Err == nil || n.Joining || !all.HasQuorum() {
+		return ""
+	}
+	return capitalize(diagnosis.Of(n.Err).Remedy) + "."
 }
 
 // Quorum returns the number of votes that make a majority.
@@ -122,10 +132,8 @@ func (all nodes) String() string {
 	switch {
 	case all.IsSingle() && all.HasQuorum():
 		return "Redis is available"
-	case all.IsSingle() && all.quorumIn() > 0:
-		return "Redis is not ready yet"
 	case all.IsSingle():
-		return "Redis is unavailable"
+		return "Redis" // the headline has its state
 	}
 	verb := "vote"
 	if all.Votes() == 1 {

@@ -3,20 +3,30 @@ package status
 import (
 	"fmt"
 	"strings"
+
+	"github.com/quorumlock/quorumlock/internal/diagnosis"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
 // This file has the texts for a replica without a quorum.
 
-const startingNotice = "Redis is new to this service, or has just restarted, so jobs wait until any" +
-	" earlier lock has expired. No action is needed."
+// startingNotice explains the first quarantine. A wrong prefix or database number looks the same.
+func startingNotice(prefix string) string {
+	return "Redis is new to this service, or has just restarted, so jobs wait until any earlier lock" +
+		" has expired. No action is needed, unless Redis should already have this service's data." +
+		" Then compare the Prefix " + safetext.Quoted(prefix) + " and the address's database number" +
+		" with those of the other replicas."
+}
 
 // outageHeadline returns the heading of the page.
 func (all nodes) outageHeadline() string {
-	switch {
+	switch causes := all.blocking(); {
 	case all.quorumIn() > 0:
 		return "Redis is not ready yet: " + all.countdown()
-	case all.IsSingle():
-		return all.String()
+	case all.IsSingle(), causes.Are(diagnosis.Closed):
+		return capitalize(causes.Headline())
+	case causes.Headline() != diagnosis.Unreachable.Headline:
+		return "No quorum: " + causes.Headline()
 	}
 	return "No quorum: too few Redis nodes are available"
 }
@@ -35,20 +45,41 @@ func (all nodes) outageNotice() string {
 	case endsByItself:
 		return "Redis has restarted, failed over or been flushed, so jobs wait until any earlier lock" +
 			" has expired. They resume by themselves: do not restart Redis."
-	case all.IsSingle():
-		return "Redis is unavailable at " + all.notVoting() + effect +
-			"Restore Redis, and the jobs resume by themselves."
 	}
-	return "Redis is unavailable at " + all.notVoting() + effect +
-		fmt.Sprintf("Restore at least %s, and the jobs resume by themselves.",
-			count(all.Quorum()-all.Votes(), "node"))
+	text := "This replica starts no job until it can use Redis."
+	if !all.IsSingle() {
+		text = "This replica starts no job until it can use " +
+			count(all.Quorum()-all.Votes(), "more node") + "."
+	}
+	for _, f := range all.blocking() {
+		text += " " + f.String() + ". " + capitalize(f.Remedy) + "."
+	}
+	return text
+}
+
+// blocking returns the causes of an outage.
+func (all nodes) blocking() diagnosis.Findings {
+	var findings diagnosis.Findings
+	for _, n := range all {
+		findings.Add(n.Name, n.Err)
+	}
+	return findings.Blocking(all.Quorum() - all.Votes())
+}
+
+// describePastOutage says which nodes did not vote for a tick, and why.
+func describePastOutage(findings diagnosis.Findings) string {
+	var parts []string
+	for _, f := range findings {
+		parts = append(parts, fmt.Sprintf("%s (%s)", strings.Join(f.Nodes, ", "), f.Cause))
+	}
+	return "Redis was unavailable at " + excerpt(strings.Join(parts, ", ")) + "."
 }
 
 // outageLine returns the line of the health check. Probes may match its first two words.
 func (all nodes) outageLine() string {
-	line := "no quorum: " + all.String()
-	if !all.IsSingle() {
-		line += fmt.Sprintf(", ticks need %d", all.Quorum())
+	line := fmt.Sprintf("no quorum: %v, ticks need %d", all, all.Quorum())
+	if all.IsSingle() {
+		line = "no quorum: " + all.blocking().Headline()
 	}
 	if all.quorumIn() > 0 {
 		return line + "; " + all.countdown()

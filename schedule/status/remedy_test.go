@@ -20,7 +20,7 @@ func TestASingleNodeIsCalledRedis(t *testing.T) {
 		get(f, p.health, "/").says("ok: Redis is available")
 		f.freeze(1)
 		f.until("00:02:45")
-		get(f, p.page, "/").says("Redis is unavailable at node-0:6379", "Restore Redis").
+		get(f, p.page, "/").says("Redis is unavailable", "node-0:6379: cannot be reached. Start").
 			lacks(jargon...).lacks("Next is")
 		get(f, p.health, "/").says("no quorum: Redis is unavailable; this replica").lacks(jargon...)
 		get(f, p.metrics, "/").lacks("majority")

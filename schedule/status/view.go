@@ -27,6 +27,7 @@ type layout struct {
 	Title, Heading string
 	ListURL        string // leads back to the list of jobs
 	Alarm          bool   // selects the icon of the browser tab
+	Outage         bool   // colours the header
 	Static         bool   // the page does not refresh itself
 	PollMillis     int64  // the least time between two refreshes; above 2 s with thousands of jobs
 	Notices        []string
@@ -46,9 +47,10 @@ func (v view) layout(heading string) layout {
 		l.Notices = append(l.Notices, "This replica runs no ticks: "+v.inactive+".")
 	}
 	if v.starting {
-		l.Notices = append(l.Notices, startingNotice)
+		l.Notices = append(l.Notices, startingNotice(v.replica.Prefix))
 	}
 	if outage {
+		l.Outage = true
 		l.Notices = append(l.Notices, v.nodes.outageNotice())
 	}
 	switch {

@@ -55,6 +55,7 @@ var layers = []string{
 	"internal/ledger",
 	votePath,
 	"internal/wiring",
+	"internal/diagnosis",
 	"internal/redisnode",
 	"internal/script",
 	"internal/window",

@@ -12,8 +12,9 @@ import (
 
 // The errors of a message that got no reply. The texts imitate a TCP client.
 var (
-	errClosed  = errors.New("redis: client is closed")
-	errReset   = errors.New("read tcp: connection reset by peer")
+	errClosed = errors.New("redis: client is closed")
+	errReset  = redisnode.Mark(errors.New("read tcp: connection reset by peer"),
+		redisnode.ErrNoAnswer)
 	errTimeout = timeoutError{}
 )
 
@@ -52,7 +53,8 @@ func (l *Link) Exec(ctx context.Context, batch *redisnode.Batch) error {
 		return errClosed
 	}
 	if l.isDown() {
-		return fmt.Errorf("dial tcp %s: connect: connection refused", l.Name())
+		refused := fmt.Errorf("dial tcp %s: connect: connection refused", l.Name())
+		return redisnode.Mark(refused, redisnode.ErrNoAnswer)
 	}
 	answer, err := l.roundTrip(ctx, newMessage(l, batch))
 	if err != nil {

@@ -1,13 +1,13 @@
 package guard
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/sealed"
 )
 
 // Warnings about a node that votes. Each follows the word "node" in the log.
@@ -131,14 +131,21 @@ func (n *notifier) warnOnce(text string) {
 	}
 }
 
-// warnOfRefusal logs once why the node does not vote.
+// warnOfRefusal reports why the node does not vote.
 func (n *notifier) warnOfRefusal(refusal error) {
-	if errors.Is(refusal, errNotPrimary) {
-		n.warnOnce(errNotPrimary.Error() + ". List only the primary, by an address that follows" +
-			" failovers. If a failover is in progress, the client reconnects by itself")
+	if report := sealed.Open(n.settings).OnRefusal; report != nil && redisnode.IsRefusal(refusal) {
+		report(n.node, refusal)
 		return
 	}
 	n.warnOnce(refusal.Error())
+}
+
+// ReportCheck passes on a node's error reply to a check, or nil if the check has passed. No mutex
+// may be held.
+func (g *Guard) ReportCheck(refusal error) {
+	if report := sealed.Open(&g.settings).OnRefusal; report != nil {
+		report(g.index, refusal)
+	}
 }
 
 // warnOfMissedHooks logs once if checks of the node's address bypass the dial hooks of its client.
@@ -162,7 +169,7 @@ func (g *Guard) afterAdmission() {
 	defer g.reportReplicaCount()
 	now, report := g.now(), g.settings.OnHandshake
 	g.mu.Lock()
-	if refusal := g.refusal; refusal != nil && g.contacted {
+	if refusal := g.refusal; refusal != nil && (g.contacted || redisnode.IsErrorReply(refusal)) {
 		g.mu.Unlock()
 		if stop, ok := refusal.(*missingReplicasError); ok {
 			g.reportStop(stop)
@@ -171,6 +178,7 @@ func (g *Guard) afterAdmission() {
 		}
 		return
 	}
+	defer g.ReportCheck(nil)
 	left := max(0, g.quarantineEnd(g.since, g.from, g.maxTTL)-g.repliedAt)
 	if g.off || g.from == 0 { // there is no guard, or an operator admitted the node
 		left = 0

@@ -5,7 +5,9 @@ import (
 	"math"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/sealed"
 )
 
 // A Quarantine is what a node's reply says about its quarantine. The zero value means that nothing
@@ -94,7 +96,12 @@ type WaitError struct {
 	Larger, Own time.Duration
 
 	byRunID bool // the node has no master_replid
+
+	sealedMark
 }
+
+// sealedMark lets package diagnosis recognize a WaitError. The alias keeps the field unexported.
+type sealedMark = sealed.Box[redisnode.Quarantined]
 
 const (
 	// longWait is the remaining quarantine above which a WaitError points to the manual.

@@ -23,7 +23,7 @@ type NodeReport struct {
 	Joining   bool // it is in Settings.Joining; Err then says so
 }
 
-var errNotContacted = errors.New("has not answered yet")
+var errNotContacted = redisnode.Mark(errors.New("has not answered yet"), redisnode.ErrNoAnswer)
 
 // CachedReport is like Report, with the refusal of earlier handshakes or else with writeErr.
 func (g *Guard) CachedReport(writeErr error) NodeReport {
@@ -61,6 +61,7 @@ func (g *Guard) Report(refusal error) NodeReport {
 	if (r.Err == nil || errors.Is(r.Err, errNeverAdmitted)) && r.GoodReplicas < r.MinReplicas {
 		r.Err = fmt.Errorf("not usable: it refuses writes because min-replicas-to-write is %d and"+
 			" only %d of its Redis replicas answer", r.MinReplicas, r.GoodReplicas)
+		r.Err = redisnode.Mark(r.Err, redisnode.ErrMinReplicas)
 	}
 	if left := g.clock.quarantineLeft(now); r.Err == nil && left > 0 {
 		r.Err = &WaitError{Left: left, Stepped: true}

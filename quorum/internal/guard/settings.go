@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/internal/timing"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -59,6 +60,18 @@ type Settings struct {
 
 	// OnHealthChange is called when a node starts to fail, and with a nil error when it recovers.
 	OnHealthChange func(node int, err error)
+
+	sealedCallbacks
+}
+
+// sealedCallbacks is embedded in Settings. The alias keeps the field unexported.
+type sealedCallbacks = sealed.Box[callbacks]
+
+// callbacks are the settings that only this module can use.
+type callbacks struct {
+	// OnRefusal is called instead of Warn each time that a check finds a node up, but refusing
+	// requests. It gets a nil error for each check that passes.
+	OnRefusal func(node int, err error)
 }
 
 // LimitsOf returns the two timeouts of s under names that have one meaning each. The fields of

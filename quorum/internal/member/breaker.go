@@ -2,7 +2,6 @@ package member
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
@@ -17,7 +16,7 @@ const (
 )
 
 // ErrJoining is the error of every request to a joining node.
-var ErrJoining = errors.New("joining: it is in Config.Joining, so this client does not contact it")
+var ErrJoining = redisnode.ErrJoining
 
 // A breaker is the circuit breaker of a node. While it is open, requests fail at once, and probes
 // check whether the node is back. A probe is an empty batch, sent at growing intervals. Probes are
@@ -202,6 +201,8 @@ func (b *breaker) probe() {
 	if recovered {
 		m.healthChanged(nil)
 		m.pending.retry()
+	} else if redisnode.IsRefusal(err) { // such as a server that is back with another password
+		m.guard.ReportCheck(err)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -201,6 +201,7 @@ func (h *healthCheck) check() (refusal, err error) {
 		return nil, nil
 	}
 	if refusal := m.guard.BackoffErr(); refusal != nil {
+		h.keepIfLasting(refusal)
 		return refusal, nil
 	}
 	ctx, cancel := context.WithTimeout(h.ctx, guard.HandshakeTrips*m.RequestTimeout())
@@ -211,6 +212,7 @@ func (h *healthCheck) check() (refusal, err error) {
 		refusal, err = m.fullHandshake(ctx)
 	}
 	if err == nil {
+		h.keepIfLasting(refusal)
 		m.guard.UpdateBackoff(refusal)
 		m.warnIfCannotConnect()
 		m.mu.Lock()
@@ -226,6 +228,15 @@ func (h *healthCheck) check() (refusal, err error) {
 	return refusal, err
 }
 
+// keepIfLasting records a refusal that a trial write would get too, because this check sends none.
+// The node then counts as refusing until it passes a trial, and not only until its next INFO.
+func (h *healthCheck) keepIfLasting(refusal error) {
+	isDenied := redisnode.ErrorCode(redisnode.ReplyText(refusal)) == "NOPERM" // also in an admission
+	if h.m.HasConnections() && (guard.RefusesWrites(refusal) || isDenied) {
+		_ = h.m.recordTrial(refusal)
+	}
+}
+
 // tryWriteIfDue sends a trial write, unless the node has passed one recently and has refused
 // nothing since. The result is only for reports, so a trial without an answer opens no circuit
 // breaker.
@@ -238,6 +249,9 @@ func (h *healthCheck) tryWriteIfDue(ctx context.Context) (refusal error) {
 	refusal, err := h.m.tryWrite(ctx)
 	if refusal == nil && err == nil {
 		h.triedAt = time.Now()
+	}
+	if redisnode.HasCode(refusal, "READONLY") { // although the handshake has just found a primary
+		h.m.guard.ReportCheck(refusal)
 	}
 	return refusal
 }

@@ -173,8 +173,10 @@ func (m *member) report(ctx context.Context) (_ guard.NodeReport, answered bool)
 	}
 	r := m.guard.Report(refusal)
 	r.Latency = latency
-	// A migration is reported first, because it is also the cause of a quarantine.
-	if redisnode.IsMigrating(writeErr) || r.Err == nil {
+	// A migration is reported first, because it is also the cause of a quarantine. Neither waiting
+	// nor starting the service helps a node that refuses writes.
+	isNew := errors.Is(r.Err, redisnode.ErrUnused) || errors.As(r.Err, new(*guard.WaitError))
+	if redisnode.IsMigrating(writeErr) || r.Err == nil || isNew && writeErr != nil {
 		r.Err = writeErr
 	}
 	return r, true
@@ -208,7 +210,7 @@ func (m *member) tryWrite(ctx context.Context) (refusal, err error) {
 	return m.recordTrial(trial.Calls[0].Err), nil
 }
 
-// recordTrial stores and returns the error reply to a trial write, with its remedy if one is known.
+// recordTrial stores, reports and returns the error reply to a trial write. No mutex may be held.
 func (m *member) recordTrial(refusal error) error {
 	if prefix := m.settings.Prefix; redisnode.HasCode(refusal, "CROSSSLOT") {
 		refusal = fmt.Errorf("not usable: it spreads keys over several shards (%w). Give the key"+
@@ -216,10 +218,13 @@ func (m *member) recordTrial(refusal error) error {
 		refusal = redisnode.Mark(refusal, redisnode.ErrNeedsHashTag)
 	}
 	m.mu.Lock()
-	defer m.mu.Unlock()
 	m.writeErr = refusal
 	if refusal != nil {
 		m.needsTrial.Store(true) // only a trial clears the error
+	}
+	m.mu.Unlock()
+	if !redisnode.HasCode(refusal, "READONLY") { // the guard knows whether that is just a failover
+		m.guard.ReportCheck(refusal)
 	}
 	return refusal
 }

@@ -1,13 +1,12 @@
 package claim
 
 import (
-	"errors"
 	"sync/atomic"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/ledger"
-	"github.com/quorumlock/quorumlock/quorum"
-	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/backend"
 )
 
 // Causes remembers why this replica last failed to start ticks of a job. That explains missed ticks
@@ -22,8 +21,8 @@ type Causes struct {
 
 // A QuorumFailure is the last tick for which too few nodes voted. The nodes do not store it.
 type QuorumFailure struct {
-	At    time.Time
-	Nodes []string // the nodes that did not vote
+	At       time.Time
+	Findings diagnosis.Findings // about the nodes that did not vote
 }
 
 type causeNote struct {
@@ -47,14 +46,7 @@ func (c *Causes) NoteQuorumFailure(at time.Time, err error) {
 	if !lacksMajority(err) {
 		return
 	}
-	round, _ := errors.AsType[*redlock.RoundError](err)
-	failure := &QuorumFailure{At: at}
-	for _, e := range round.Errs {
-		if !errors.Is(e.Err, quorum.ErrJoining) { // a joining node has not failed
-			failure.Nodes = append(failure.Nodes, e.Node)
-		}
-	}
-	c.quorumFailure.Store(failure)
+	c.quorumFailure.Store(&QuorumFailure{At: at, Findings: backend.Diagnose(err)})
 	c.Note(at, ledger.CauseQuorum)
 }
 

@@ -2,11 +2,11 @@ package statuscache
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -24,8 +24,6 @@ func (c nodeCheck) lastLatency() time.Duration {
 	return c.report.Latency
 }
 
-var errNoAnswer = errors.New("does not answer")
-
 // Nodes returns the last known state of each node. A node whose check is overdue counts as not
 // answering.
 func (c *Cache) Nodes() []quorum.NodeReport {
@@ -39,7 +37,7 @@ func (c *Cache) Nodes() []quorum.NodeReport {
 			n.report = state
 		// Half the limit, because the check is sent a little after the HTTP request starts to wait.
 		case !n.sentAt.IsZero() && time.Since(n.sentAt) >= max(unresponsiveAfter/2, 2*n.lastLatency()):
-			n.report = quorum.NodeReport{Err: errNoAnswer}
+			n.report = quorum.NodeReport{Err: redisnode.ErrNoAnswer}
 		case n.report.Err == nil && (!n.report.Reachable || state.Err != nil):
 			n.report = state // the node was never checked, or has failed since
 		}

@@ -1,4 +1,4 @@
-package redlock
+package diagnosis
 
 import (
 	"errors"
@@ -22,8 +22,8 @@ func FuzzExplain(f *testing.F) {
 	f.Add("NOAUTH")
 	f.Add("\x1b\xff")
 	f.Fuzz(func(t *testing.T, text string) {
-		err := explain(reply(text))
-		if !safetext.IsPlain(err.Error()) || !strings.HasSuffix(err.Error(), safetext.Text(text)) {
+		err := Explain(reply(text))
+		if !safetext.IsPlain(err.Error()) || !strings.Contains(err.Error(), safetext.Text(text)) {
 			t.Errorf("%q is shown as %q", text, err)
 		}
 		var found reply

@@ -1,0 +1,115 @@
+package diagnosis
+
+import (
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"syscall"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/sealed"
+)
+
+// A Diagnosis is the cause of a node's error, and its remedy. The texts are constants without a
+// full stop.
+type Diagnosis struct {
+	Headline string // the cause as a sentence, such as "Redis is out of memory"
+	Cause    string // the cause after the name of a node, such as "out of memory"
+	Remedy   string
+}
+
+// The diagnoses that callers treat specially.
+var (
+	Unreachable = Diagnosis{
+		Headline: "Redis is unavailable",
+		Cause:    "cannot be reached",
+		Remedy: "start this Redis server if it has stopped; otherwise check its address, its load" +
+			" and the network",
+	}
+	Waiting = Diagnosis{
+		Headline: "Redis is not ready yet",
+		Cause:    "not ready yet",
+		Remedy:   "this ends by itself: do not restart Redis meanwhile",
+	}
+	Unused = Diagnosis{
+		Headline: "Redis answers, but no service uses it with these settings",
+		Cause:    "not in use",
+		Remedy: "compare the prefix and the database number with those of the service; if they" +
+			" match, start the service",
+	}
+	Closed = Diagnosis{
+		Headline: "the client is closed",
+		Cause:    "this program has closed its client",
+		Remedy: "leave Redis alone, and fix the program: it must call Close only after its last" +
+			" lock and the scheduler's Shutdown",
+	}
+)
+
+var (
+	unknown = Diagnosis{
+		Headline: Unreachable.Headline,
+		Cause:    "not usable",
+		Remedy: "read the node's error, and then the server's log; keep the server running and its" +
+			" data in place",
+	}
+	missingReplicas = Diagnosis{
+		Headline: "Redis replicas are missing",
+		Cause:    "Redis replicas are missing",
+		Remedy:   "follow the steps in the node's error",
+	}
+	unknownHost = Diagnosis{
+		Headline: Unreachable.Headline,
+		Cause:    "the host name does not resolve",
+		Remedy:   "check the host name in the address, DNS, and that the server is running",
+	}
+	badCertificate = Diagnosis{
+		Headline: "the certificate of Redis is not accepted",
+		Cause:    "TLS verification failed",
+		Remedy: "check the certificate's expiry and host names, and that the client trusts its" +
+			" authority; see docs/redis.md#tls-and-your-own-go-redis-client",
+	}
+)
+
+// replicaStop is the error of a node that is missing Redis replicas.
+type replicaStop interface {
+	error
+	ReplicaWait() time.Duration // until the node votes; 0 if that needs an operator
+}
+
+// Of diagnoses the error of one node. err must not be nil.
+func Of(err error) Diagnosis {
+	if d, ok := ofReply(err); ok {
+		return d
+	}
+	stop, isStop := errors.AsType[replicaStop](err)
+	isQuarantined := errors.As(err, new(sealed.Owner[redisnode.Quarantined]))
+	switch {
+	case isStop && stop.ReplicaWait() == 0:
+		return missingReplicas
+	case isStop, isQuarantined, errors.Is(err, redisnode.ErrRestarted):
+		return Waiting
+	case errors.Is(err, redisnode.ErrReplica):
+		return readOnly
+	case errors.Is(err, redisnode.ErrMinReplicas):
+		return tooFewReplicas
+	case errors.Is(err, redisnode.ErrUnused):
+		return Unused
+	case redisnode.IsClientClosed(err):
+		return Closed
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return badCertificate
+	case errors.As(err, new(*net.DNSError)):
+		return unknownHost
+	case isUnreachable(err):
+		return Unreachable
+	}
+	return unknown
+}
+
+func isUnreachable(err error) bool {
+	return errors.Is(err, redisnode.ErrTimeout) || errors.Is(err, redisnode.ErrNoAnswer) ||
+		errors.As(err, new(*net.OpError)) || errors.As(err, new(syscall.Errno)) ||
+		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}

@@ -1,0 +1,6 @@
+// Package diagnosis answers why a node does not vote, and what an operator should do about it.
+// Errors, the log, the status page and the command all take those words from here.
+//
+// A diagnosis follows from the type of an error, or from the reply of Redis. No remedy destroys
+// data, and none is guessed: for an unknown error, the reader is sent to the node's own words.
+package diagnosis

@@ -1,0 +1,50 @@
+package diagnosis
+
+import (
+	"errors"
+	"fmt"
+	"syscall"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/safetext"
+)
+
+// Describe returns a node's error with the meaning of its reply, for a place that shows the remedy
+// separately. The text is safe to print, although a node can reply with arbitrary bytes.
+func Describe(err error) error {
+	if d, ok := ofReply(err); ok {
+		err = fmt.Errorf("%s: %w", d.Cause, err)
+	}
+	if errors.Is(err, syscall.EPIPE) { // the user's own client has discarded the server's reason
+		err = fmt.Errorf("closed the connection (if this persists, check its maxclients): %w", err)
+	}
+	if code := redisnode.ErrorCode(redisnode.ReplyText(err)); code == "MOVED" || code == "CROSSSLOT" {
+		err = redisnode.Mark(err, redisnode.ErrNeedsHashTag)
+	}
+	return safetext.Error(err)
+}
+
+// Explain is like Describe, for an error that a call returns. If the node refuses for a known
+// reason, the text ends with the remedy.
+func Explain(err error) error {
+	if !redisnode.IsRefusal(err) || Of(err) == unknown {
+		return Describe(err)
+	}
+	return &explainedError{described: Describe(err), remedy: Of(err).Remedy}
+}
+
+// WithoutRemedy shortens a result of Explain to that of Describe.
+func WithoutRemedy(err error) error {
+	if explained, ok := err.(*explainedError); ok {
+		return explained.described
+	}
+	return err
+}
+
+type explainedError struct {
+	described error
+	remedy    string
+}
+
+func (e *explainedError) Error() string { return e.described.Error() + "; remedy: " + e.remedy }
+func (e *explainedError) Unwrap() error { return e.described }

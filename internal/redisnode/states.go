@@ -1,0 +1,47 @@
+package redisnode
+
+import (
+	"errors"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// These errors mark the states of a node that no error reply shows, for package diagnosis.
+var (
+	ErrReplica      = errors.New("not usable: it is a replica")
+	ErrRestarted    = errors.New("not ready: restarted or flushed during the request")
+	ErrMinReplicas  = errors.New("min-replicas-to-write is not met")
+	ErrNoAnswer     = errors.New("does not answer")
+	ErrClientClosed = errors.New("client closed")
+
+	// ErrJoining is no fault.
+	ErrJoining = errors.New("joining: it is in Config.Joining, so this client does not contact it")
+
+	// ErrUnused is what a read-only client finds on a node that no other client has admitted.
+	ErrUnused = errors.New("not ready: the prefix or the database number is not the service's," +
+		" or no client has connected since the server's start or flush")
+)
+
+// Quarantined marks the error of a node in quarantine, which holds it in a sealed.Box.
+type Quarantined struct{}
+
+// IsRefusal reports whether err comes from a server that is up, but refuses requests.
+func IsRefusal(err error) bool {
+	return ReplyText(err) != "" || errors.Is(err, ErrReplica) || errors.Is(err, ErrMinReplicas)
+}
+
+// IsClientClosed reports whether the program has closed its redlock client or its go-redis client.
+func IsClientClosed(err error) bool {
+	return errors.Is(err, ErrClientClosed) || errors.Is(err, redis.ErrClosed)
+}
+
+// ReplyText returns the error reply in err without the context that was added to it, or "".
+func ReplyText(err error) string {
+	if reply, ok := errors.AsType[redis.Error](err); ok {
+		return reply.Error()
+	}
+	if hidden, ok := errors.AsType[opaqueError](err); ok {
+		return ReplyText(hidden.cause)
+	}
+	return ""
+}

@@ -1,0 +1,80 @@
+package redlock
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/diagnosis"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+)
+
+// A node near its maxmemory refuses one write and accepts the next. After refusalBurst warnings, it
+// therefore gets only one for each refusalInterval.
+const (
+	refusalBurst    = 5
+	refusalInterval = time.Minute
+)
+
+// A refusalLog remembers what the log has said about one node that is up, but refuses requests.
+type refusalLog struct {
+	mu     sync.Mutex            // guards the fields below
+	logged []diagnosis.Diagnosis // since the node last worked
+	limit  redisnode.RateLimit
+}
+
+func newRefusalLogs(nodes int) []refusalLog {
+	logs := make([]refusalLog, nodes)
+	for i := range logs {
+		logs[i].limit = redisnode.RateLimit{Burst: refusalBurst, Interval: refusalInterval}
+	}
+	return logs
+}
+
+// add records a cause, and reports whether it needs a warning now.
+func (r *refusalLog) add(d diagnosis.Diagnosis) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if slices.Contains(r.logged, d) || !r.limit.Allow() {
+		return false
+	}
+	r.logged = append(r.logged, d)
+	return true
+}
+
+// clear forgets the causes, and reports whether there were any.
+func (r *refusalLog) clear() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	had := len(r.logged) > 0
+	r.logged = nil
+	return had
+}
+
+// logRefusal logs each new cause for which a node refuses requests. A nil err says that the node
+// has accepted a request, so that it may have recovered.
+func (c *Client) logRefusal(node int, err error) {
+	if err == nil {
+		c.logEndOfRefusal(node)
+		return
+	}
+	d := diagnosis.Of(err)
+	isNew := c.refusals[node].add(d)
+	if isNew {
+		c.log.Warn("redlock: node not usable", "node", c.engine.NodeName(node),
+			"error", diagnosis.Describe(err), "advice", d.Remedy)
+		c.logVotes(1<<node, 1<<node)
+	}
+}
+
+// logEndOfRefusal logs the recovery of a node that has refused requests, if it works again.
+func (c *Client) logEndOfRefusal(node int) {
+	if err := c.engine.CachedReport(node).Err; err != nil && diagnosis.Of(err) != diagnosis.Waiting {
+		return
+	}
+	hadRefused := c.refusals[node].clear()
+	if hadRefused {
+		c.log.Info("redlock: node recovered", "node", c.engine.NodeName(node))
+		c.logVotes(1<<node, 0)
+	}
+}
