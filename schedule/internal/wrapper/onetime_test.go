@@ -2,6 +2,8 @@ package wrapper_test
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -110,4 +112,29 @@ func TestAOneTimeTickThatStopJobsCancelsIsReported(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Each replica stops at another point of its claim, and ends the task's context only then.
+func TestShutdownInAnOutageWarnsOnceOfAOneTimeTick(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		for i := range time.Duration(8) {
+			p, due := f.program("a"), (i+1)*time.Minute
+			process, exit := context.WithCancel(f.Context())
+			_, err := p.NewJob(f.oneTimeAt(due), gocron.NewTask(p.work, process), gocron.WithName("job"))
+			f.Must(err)
+			f.SleepUntil(due - time.Second)
+			for _, node := range f.Nodes.Nodes() {
+				node.Cut(p.Client)
+			}
+			f.SleepUntil(due + 2*time.Second + i*330*time.Millisecond)
+			exit()
+			f.Must(p.Shutdown())
+			lines := slices.DeleteFunc(p.log.Lines("WARN"), func(line string) bool {
+				return !strings.Contains(line, "not run on this replica")
+			})
+			if len(lines) != 1 || strings.Contains(lines[0], "go first") {
+				f.Errorf("got the warnings %q, want one about the claim", lines)
+			}
+		}
+	})
 }
