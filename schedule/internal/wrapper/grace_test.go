@@ -1,6 +1,7 @@
 package wrapper_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -238,7 +239,7 @@ func TestAnUnfiredTickThatWaitsIsPromisedNoCatchUp(t *testing.T) {
 				b.addTask(emptyTask())
 				f.UntilMinute(5.4)
 				got, err := schedule.Why(f.Context(), b.Client, "job", f.At(5*time.Minute))
-				if err != nil || got.Waiting || !got.WaitsForRun {
+				if err != nil || got.Waiting || !got.WaitsForRun || !strings.Contains(got.String(), "slot") {
 					f.Errorf("got %q and the error %v, want a queued tick", got, err)
 				}
 				f.UntilMinute(7)
