@@ -29,6 +29,22 @@ func TestOneServerDoesNotRenewALockTwice(t *testing.T) {
 	}
 }
 
+// A backup changes the replication ID, and a renewal is the first to see that.
+func TestANewIDOfTheSameServerCostsNoVote(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		p := f.process(redlock.Config{TrustReplicas: true})
+		l, err := p.Lock(f.Context(), "k")
+		f.wantErr(err)
+		time.Sleep(time.Second)
+		for _, n := range f.nodes {
+			n.ChangeReplicationID()
+		}
+		f.wantErr(l.Extend(f.Context()))
+		f.mustLock(&p.user, "other")
+	})
+}
+
 // Without the restart guard, no health check would notice that the address is back.
 func TestADuplicateAnswersNoReadUntilItsAddressIsBack(t *testing.T) {
 	t.Parallel()
@@ -73,7 +89,7 @@ func TestAnAddressThatMovesDuringTheHandshakeGetsNoVote(t *testing.T) {
 			nodes := []redisnode.Node{splitAddress{f.nodes[0].Link(), f.nodes[reached]},
 				splitAddress{f.nodes[1].Link(), f.nodes[1]}}
 			c := openOn(f.T, redlock.Config{Logger: new(logBuffer).logger()}, nodes, &machine{})
-			_, err := c.Lock(f.withTimeout(2*redlock.DefaultTTL), "k")
+			_, err := c.Lock(f.withTimeout(time.Minute), "k")
 			f.wantErr(err, want...)
 		})
 	}

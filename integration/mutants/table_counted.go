@@ -47,4 +47,13 @@ var countedMutants = []Mutant{
 		Package: "./redlock",
 		Run:     "^TestAnAddressThatMovesDuringTheHandshakeGetsNoVote$",
 	},
+	{
+		Name:    "counted: a new ID costs a vote",
+		Rule:    "a vote that the check for a duplicate has skipped is repeated after the handshake",
+		File:    "quorum/internal/guard/readmit.go",
+		Old:     "errors.Is(c.Err, errDatasetChanged)",
+		New:     "errors.Is(c.Err, errDatasetChanged) && !errors.Is(c.Err, ErrSkipped)",
+		Package: "./redlock",
+		Run:     "^TestANewIDOfTheSameServerCostsNoVote$",
+	},
 }

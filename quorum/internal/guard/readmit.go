@@ -2,6 +2,7 @@ package guard
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
@@ -19,7 +20,7 @@ func (g *Guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) err
 	inFuture, changed := false, false
 	for i := range batch.Calls {
 		c := &batch.Calls[i]
-		if c.Guarded && c.Err == errDatasetChanged {
+		if c.Guarded && errors.Is(c.Err, errDatasetChanged) {
 			retry = append(retry, i)
 			changed = true
 			continue
