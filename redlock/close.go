@@ -87,8 +87,13 @@ func (c *Client) close(ctx context.Context) error {
 			held = append(held, hold)
 		}
 	}
+	logged := make(chan struct{})
+	go func() {
+		defer close(logged)
+		c.logWorkInProgress(held)
+	}()
 	errs := []error{c.releaseAll(ctx, held)}
-	c.logWorkInProgress(ctx, held)
+	clock.SleepUnless(ctx, maxLogWait, logged)
 	// Calls in flight finish within this time, unless one of Config.Redis blocks for longer.
 	ctx, cancel := context.WithTimeout(ctx, 4*c.engine.NodeTimeout())
 	defer cancel()
@@ -111,7 +116,7 @@ const (
 )
 
 // logWorkInProgress warns if Close releases locks whose Do has not returned.
-func (c *Client) logWorkInProgress(ctx context.Context, held []closedHold) {
+func (c *Client) logWorkInProgress(held []closedHold) {
 	var names []string
 	for _, h := range held {
 		if h.inUse {
@@ -122,14 +127,9 @@ func (c *Client) logWorkInProgress(ctx context.Context, held []closedHold) {
 		return
 	}
 	slices.Sort(names)
-	logged := make(chan struct{})
-	go func() {
-		defer close(logged)
-		c.log.Warn("redlock: client closed during Do; the next holder may overlap its work, so wait"+
-			" for Do to return before Close", "locks", len(names),
-			"names", names[:min(len(names), maxLoggedNames)])
-	}()
-	clock.SleepUnless(ctx, maxLogWait, logged)
+	c.log.Warn("redlock: client closed during Do; the next holder may overlap its work, so wait"+
+		" for Do to return before Close", "locks", len(names),
+		"names", names[:min(len(names), maxLoggedNames)])
 }
 
 // closeWindow is the number of releases that Close keeps in flight. Without a limit, most releases
