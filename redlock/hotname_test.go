@@ -193,7 +193,6 @@ func TestAnOverloadedNameStaysInUse(t *testing.T) {
 			if i >= calls/2 {
 				lateWins.Add(1)
 			}
-			time.Sleep(time.Millisecond)
 			return l.Unlock(f.Context())
 		})
 		if got := lateWins.Load(); got < 8 {
@@ -246,9 +245,9 @@ func TestWaitsThatTimeOutTogetherAreNoOverload(t *testing.T) {
 func TestAReleasedWinDoesNotHideSilentNodes(t *testing.T) {
 	t.Parallel()
 	onDistantNodes(t, func(f *fixture, p *process) {
-		time.AfterFunc(hotTrip/2, func() { freeze(2*time.Second, f.nodes...) })
+		time.AfterFunc(hotTrip/2, func() { freeze(2200*time.Millisecond, f.nodes...) })
 		errs := callEvery(time.Millisecond, 2, func(int) error {
-			return p.Do(f.withTimeout(time.Second), "k", workFor(0))
+			return p.Do(f.withTimeout(2*time.Second), "k", workFor(0))
 		})
 		f.wantErr(errs[1], redlock.ErrNoQuorum, context.DeadlineExceeded)
 	})
