@@ -20,6 +20,7 @@ const (
 
 const (
 	claimTime    = 20 * time.Millisecond // covers the round trips of a claim or a release
+	drainDelay   = 15 * time.Second      // for which a replica lets the others go first, at most
 	scanInterval = 10 * time.Second
 	promptly     = 2 * time.Second // the longest delay of a run that waits for nothing
 )

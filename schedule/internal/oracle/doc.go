@@ -9,7 +9,8 @@
 //
 // Plain gocron says when each job is due. Each such tick must have run on time, be skipped or
 // paused for a reason, or be reported. An unfinished run must be repeated or reported. Each report
-// must be true, and the history and the log must agree with what the task did.
+// must be true, and the history and the log must agree with what the task did. A skipped tick needs
+// a warning, and so does a RunNow that starts no run.
 //
 // Only the list in allowances_test.go excuses a fault. Each entry cites a heading of the manual,
 // and names a seed that needs it. With -v, the test prints the share of the seeds that uses it.

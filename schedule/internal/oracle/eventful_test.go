@@ -1,10 +1,9 @@
 package oracle
 
 import (
+	"fmt"
 	"slices"
 	"time"
-
-	"github.com/go-co-op/gocron/v2"
 )
 
 // drawEvents adds what real services have and a comparison cannot: any task, and actions at the
@@ -21,8 +20,11 @@ func (d *drawer) drawEvents() {
 		d.actions = append(d.actions, a)
 		free = a.At + a.For + 2*a.Gap + stopTimeout + 5*time.Second
 	}
-	d.End = free.Truncate(d.Beat) + d.Beat + 2*time.Minute + 48*time.Second
 	d.drawCommands(free)
+	if d.Limit == 0 && d.oneIn(4) {
+		free = d.drawMaintenance(free)
+	}
+	d.End = free.Truncate(d.Beat) + d.Beat + 2*time.Minute + 48*time.Second
 }
 
 func (d *drawer) drawHabits(j *job) {
@@ -33,8 +35,7 @@ func (d *drawer) drawHabits(j *job) {
 		j.Signature = pick(d, programContext, programContext, closure, bareClosure, bare,
 			withoutCancel, swallowsError)
 	}
-	// In a queue, a job from before Start counts as draining, and would hold up the others.
-	if j.Kind == oneTime && !j.AtStart && d.LimitMode != gocron.LimitModeWait && d.oneIn(3) {
+	if j.Kind == oneTime && !j.AtStart && d.oneIn(3) {
 		j.Signature = requestContext
 	}
 	j.OwnContext = j.OwnContext || j.Signature == programContext
@@ -92,4 +93,24 @@ func (d *drawer) drawCommands(until time.Duration) {
 		d.commands = append(d.commands, c)
 		at += c.For + d.beatsIn(2, 3)
 	}
+}
+
+// drawMaintenance adds what would hardly ever meet by chance: an interval whose ticks are due after
+// their At, a downtime over one or two of them, and a pause over either time. It takes and returns
+// the time from which no action is in progress.
+func (d *drawer) drawMaintenance(free time.Duration) time.Duration {
+	const ms = time.Millisecond
+	j := job{Name: fmt.Sprint("job", len(d.jobs)), Kind: pick(d, duration, atEvery), Every: 2 * d.Beat,
+		StartAt: d.Beat, StartPast: true, Signature: withContext, Result: succeeds, Takes: ms}
+	d.jobs = append(d.jobs, j)
+	for _, c := range d.commands {
+		free = max(free, c.At+c.For+grace)
+	}
+	first := (free + 5*time.Second + j.Every).Truncate(j.Every) + j.StartAt
+	last := first + pick(d, 0, j.Every)
+	down, back := first-1900*ms, last+pick(d, 3250*ms, 3250*ms, 38250*ms)
+	d.actions = append(d.actions, action{At: down, Verb: deploy, For: back - down})
+	d.commands = append(d.commands, action{At: last - pick(d, 0, d.Beat) - 4300*ms, Verb: pause,
+		Job: j.Name, For: 10 * time.Second})
+	return back + stopTimeout
 }

@@ -2,9 +2,12 @@ package oracle
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule"
 )
 
 // This file answers the questions of rules and allowances from what the program has done.
@@ -19,6 +22,14 @@ func (k *tick) due() time.Duration {
 		due = min(due, t.due)
 	}
 	return due
+}
+
+// dueFor returns when the tick was due for a version.
+func (k *tick) dueFor(v *version) time.Duration {
+	if i := slices.IndexFunc(k.timers, func(t timer) bool { return t.version == v }); i >= 0 {
+		return k.timers[i].due
+	}
+	return k.due()
 }
 
 func (k *tick) lastRun() run { return k.runs[len(k.runs)-1] }
@@ -53,51 +64,55 @@ func (r run) locked() period {
 
 // metRun reports whether another run of the job held the lock while the tick could be claimed.
 func (a *audit) metRun(k *tick) bool {
-	claim := period{k.due(), a.queueEnd(k) + claimTime}
-	if fired := k.fired(); len(fired) == 0 {
+	claim := period{k.due(), a.waitEnd(k) + claimTime}
+	if len(k.fired()) == 0 {
 		claim.end += grace
-	} else {
-		claim.end = max(claim.end, fired[0].due)
 	}
+	return a.hasOtherRun(k, claim)
+}
+
+// hasOtherRun reports whether the run of another tick can have held the lock in a period.
+func (a *audit) hasOtherRun(k *tick, when period) bool {
 	return slices.ContainsFunc(a.runs, func(r run) bool {
-		return !r.started.Tick.At.Equal(a.at(k.at)) && r.locked().meets(claim)
+		return !r.started.Tick.At.Equal(a.at(k.at)) && r.locked().meets(when)
 	})
 }
 
-// isFull reports whether the runs and waiting calls of a process had reached the scheduler's limit.
-func (a *audit) isFull(p *process, at time.Duration) bool {
-	return a.Limit > 0 && int(a.Limit) <= len(filter(a.got.runs, func(r run) bool {
-		if r.version.process != p {
-			return r.locked().has(at) && a.mayWaitFor(p, r, at)
-		}
-		return r.start-promptly <= at && at <= r.end+claimTime
-	}))
-}
-
-// mayWaitFor reports whether a process can have a call that waits for the manual run of another
-// process. Such a call holds a slot of the limit. The calls of other jobs are skipped instead.
-func (a *audit) mayWaitFor(p *process, r run, at time.Duration) bool {
-	j := r.version.job
-	takesTurns := j.isOneTime() || j.AtStart && j.Runs > 0
-	hasJob := func(v *version) bool { return v.process == p && v.Name == j.Name && v.isUp(at, at) }
-	return takesTurns && r.started.Tick.Manual && slices.ContainsFunc(a.fleet, func(x *replica) bool {
-		return slices.ContainsFunc(x.versions, hasJob)
-	})
-}
-
-// queueEnd returns until when a tick can have waited in the queue of a limit.
-func (a *audit) queueEnd(k *tick) time.Duration {
-	end := k.due()
-	for a.isQueued(end) {
-		end += time.Second
+// isMissed reports whether a tick was neither started within its Grace, nor skipped or paused.
+func (k *tick) isMissed() bool {
+	if runs := k.ownRuns(); len(runs) > 0 {
+		return runs[0].started.Tick.Missed
 	}
-	return end
+	hasReason := []schedule.Fate{schedule.FateSkipped, schedule.FatePaused, schedule.FateNoResult}
+	return len(k.reports) > 0 || !k.manual && !slices.Contains(hasReason, k.stored.Fate)
 }
 
-// isQueued reports whether a call of the job can have waited for a slot at the given time.
-func (a *audit) isQueued(at time.Duration) bool {
-	return a.LimitMode == gocron.LimitModeWait &&
-		slices.ContainsFunc(a.versions, func(v *version) bool { return a.isFull(v.process, at) })
+// previous returns the last tick of the schedule before k, or nil.
+func (a *audit) previous(k *tick) *tick {
+	for _, other := range slices.Backward(a.ticks) {
+		isExtra := len(other.timers) > 0 && !slices.ContainsFunc(other.timers, timer.isOnSchedule)
+		if other.at < k.at && !other.manual && !isExtra {
+			return other
+		}
+	}
+	return nil
+}
+
+// isStoredAsReported reports whether a replica has stored the tick as missed, and has lived to report
+// it. The token is the time of that claim.
+func (a *audit) isStoredAsReported(k *tick) bool {
+	closed := time.UnixMicro(int64(k.stored.Tick.Token)).Sub(a.Origin)
+	commit := period{closed - claimTime, closed + claimTime}
+	return k.stored.Fate == schedule.FateMissed && closed > 0 && !a.acts(commit, deploy) &&
+		!a.wasKilledIn(commit)
+}
+
+// warned reports whether the log has a warning about the job in a period, with the given words.
+func (a *audit) warned(words string, when period) bool {
+	return slices.ContainsFunc(a.got.notices, func(n notice) bool {
+		return a.trial.job(n.job).Name == a.job.Name && when.has(n.at) &&
+			strings.Contains(n.warning, words)
+	})
 }
 
 // graceEnd returns until when a tick can start at most.
@@ -172,7 +187,19 @@ func (a *audit) acts(when period, verbs ...verb) bool {
 	})
 }
 
-func (a *audit) isPaused(k *tick) bool { return a.gave(pause, period{k.at, a.waitEnd(k)}) }
+// isPaused reports whether a pause has met a call for the tick, or the time that the scans know.
+func (a *audit) isPaused(k *tick) bool {
+	meetsCall := func(t timer) bool { return a.gave(pause, period{t.due, a.callEnd(k, t)}) }
+	return slices.ContainsFunc(k.fired(), meetsCall) || a.isDueInPause(k)
+}
+
+// isDueInPause takes the start of an interval for its due time if each process has its own.
+func (a *audit) isDueInPause(k *tick) bool {
+	if a.countsFromStart(a.job) {
+		return a.gave(pause, period{k.at, k.at})
+	}
+	return a.gave(pause, period{k.due(), k.due()})
+}
 
 func (a *audit) asksForManualRuns() bool {
 	return a.job.runsAtStart() || a.job.RunsAgain || a.does(a.job, runNow) ||
@@ -184,31 +211,12 @@ func (a *audit) mayRepeat() bool {
 	return slices.ContainsFunc(a.versions, func(v *version) bool { return a.repeats(v.job) })
 }
 
-// waitEnd returns when the tick had nothing left to wait for.
-func (a *audit) waitEnd(k *tick) time.Duration {
-	end := a.queueEnd(k)
-	for _, r := range a.runs {
-		isOwn := r.started.Tick.At.Equal(a.at(k.at))
-		if a.waitsForRun(a.job) && !isOwn && r.locked().meets(period{end, end + promptly}) {
-			end = r.locked().end
-		}
-	}
-	return end
-}
-
 // missEnd returns from when a tick that has not run counts as missed.
 func (a *audit) missEnd(k *tick) time.Duration {
 	if a.isUnaligned(a.job) {
 		return a.graceEnd(k) + k.at + k.timers[0].Every - k.due()
 	}
 	return a.graceEnd(k)
-}
-
-// stopsAfter reports whether the job fires no regular tick between a time and its stop time.
-func (a *audit) stopsAfter(at time.Duration) bool {
-	return a.job.StopAt != 0 && !slices.ContainsFunc(a.ticks, func(later *tick) bool {
-		return later.due() > at && slices.ContainsFunc(later.fired(), timer.isOnSchedule)
-	})
 }
 
 // stopsBeforeReport reports whether the job has a stop time, and each replica that fires a regular
@@ -261,13 +269,6 @@ func (a *audit) freeAfter(free time.Duration) time.Duration {
 		}
 	}
 	return free
-}
-
-// hadTime reports whether a version would have had the tick, if it had stayed.
-func (a *audit) hadTime(k *tick) bool {
-	return slices.ContainsFunc(a.versions, func(v *version) bool {
-		return slices.ContainsFunc(v.times, func(due time.Duration) bool { return v.tickAt(due) == k.at })
-	})
 }
 
 // firstLateStart returns the first tick that gocron has left out, and that may still start because

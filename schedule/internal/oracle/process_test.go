@@ -3,7 +3,9 @@ package oracle
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/go-co-op/gocron/v2"
 
@@ -68,6 +70,11 @@ func (p *process) noteStart() {
 }
 
 func (p *process) noteStop() { p.uptimes[len(p.uptimes)-1].end = p.record.program.now() }
+
+// isUp reports whether the scheduler was running for all of the given time.
+func (p *process) isUp(from, to time.Duration) bool {
+	return slices.ContainsFunc(p.uptimes, func(up period) bool { return up.has(from) && up.has(to) })
+}
 
 func (p *process) closeClient() {
 	if p.client != nil {

@@ -19,6 +19,8 @@ const (
 	notCaughtUp   fault = "not caught up"
 	notRepeated   fault = "not repeated"
 	silentMiss    fault = "missed without a report"
+	silentSkip    fault = "skipped without a warning"
+	skippedEarly  fault = "skipped although it could wait"
 	silentLoss    fault = "unfinished without a report"
 
 	runsUndue   fault = "runs although it was never due"
@@ -31,6 +33,7 @@ const (
 	wrongZone   fault = "has a Tick.Local in another zone"
 
 	reportedUndue fault = "reported although it was never due"
+	droppedReport fault = "stored as reported without a report"
 	reportedTwice fault = "reported twice"
 	falseMiss     fault = "falsely reported as missed"
 	falseLoss     fault = "falsely reported as lost"
@@ -56,6 +59,11 @@ func (a *audit) check() []string {
 	for _, c := range a.commands {
 		a.checkCommand(c)
 	}
+	for _, v := range a.versions {
+		for _, at := range filter(v.requests, v.wanted.has) {
+			a.checkRequest(timer{v, at})
+		}
+	}
 	a.checkLog()
 	return a.violations
 }
@@ -63,20 +71,54 @@ func (a *audit) check() []string {
 // checkAbsence demands a reason and a report for a tick that was due and has not run.
 func (a *audit) checkAbsence(k *tick) {
 	fate := k.stored.Fate // isStoredTruly checks its reason
-	if fate == schedule.FateSkipped || fate == schedule.FateNoResult || a.isPaused(k) {
+	if fate == schedule.FateSkipped {
+		a.checkSkip(k)
+		return
+	}
+	if fate == schedule.FateNoResult || a.isPaused(k) {
 		return
 	}
 	if len(k.reports) == 0 {
 		a.flag(k, silentMiss)
 	}
-	switch {
-	case len(k.fired()) > 0:
+	if len(k.fired()) > 0 {
 		a.flag(k, notRun)
-	case fate != schedule.FateLost && a.returnsIn(period{k.due(), k.due() + grace - promptly}):
+	}
+	keepsCall := func(t timer) bool { return t.process.isUp(t.due, a.callEnd(k, t)) }
+	isLeft := fate != schedule.FateLost && !slices.ContainsFunc(k.fired(), keepsCall)
+	if isLeft && a.returnsIn(period{k.due(), k.due() + grace - promptly}) {
 		a.flag(k, notRunInGrace)
 	}
 	if a.repeats(a.job) && len(k.reports) > 0 {
 		a.flag(k, notCaughtUp)
+	}
+}
+
+// checkSkip demands a warning, and that a tick that may wait for a run has done so. The log sums up
+// its warnings, so a process that is killed can lose some.
+func (a *audit) checkSkip(k *tick) {
+	later := period{k.due(), forever}
+	if !a.warned("skipped", later) && !a.wasKilledIn(later) {
+		a.flag(k, silentSkip)
+	}
+	if a.waitsForRun(a.job) && !a.job.isOneTime() && a.waitEnd(k)+2*promptly < a.graceEnd(k) {
+		a.flag(k, skippedEarly)
+	}
+}
+
+// checkRequest demands a run or a warning for a manual run that a process has asked for.
+func (a *audit) checkRequest(asked timer) {
+	later := period{asked.due, forever}
+	hasRun := slices.ContainsFunc(a.ticks, func(k *tick) bool {
+		return k.manual && k.stored.Replica == asked.process.name && later.has(k.at+claimTime)
+	}) || slices.ContainsFunc(a.runs, func(r run) bool {
+		return r.started.Tick.Manual && r.version.process == asked.process && later.has(r.start)
+	})
+	// The call lives only in gocron's queue; see docs/limits.md#a-tick-was-late-or-did-not-run.
+	wait := period{asked.due, a.runsEnd(&tick{at: forever}, a.queueEnd(asked)) + promptly}
+	isDropped := asked.process.wasKilledIn(wait) || a.acts(wait, remove, removeByTag, reload)
+	if !hasRun && !isDropped && !a.warned("manual run", later) {
+		a.failf("RunNow at %v has neither a run nor a warning", asked.due)
 	}
 }
 
@@ -95,8 +137,6 @@ func (a *audit) checkStarts(k *tick) {
 	case k.manual && a.asksForManualRuns(), len(runs) == 0:
 	case len(k.timers) == 0:
 		a.flag(k, runsUndue)
-	case a.gave(pause, period{k.due(), k.due()}) && a.gave(pause, period{k.at, k.at}):
-		a.flag(k, runsInPause)
 	default:
 		a.checkTime(k, runs[0])
 	}
@@ -104,11 +144,9 @@ func (a *audit) checkStarts(k *tick) {
 
 // checkTime checks when the first run of a tick starts, and what it learns about its time.
 func (a *audit) checkTime(k *tick, r run) {
-	due := k.due()
-	for _, t := range k.timers {
-		if t.version == r.version {
-			due = t.due
-		}
+	due := k.dueFor(r.version)
+	if a.gave(pause, period{due, due}) {
+		a.flag(k, runsInPause)
 	}
 	if !(period{due, due + promptly}).has(r.start) {
 		a.flag(k, runsLate)
@@ -141,6 +179,9 @@ func (a *audit) checkReports(k *tick) {
 	if reruns := len(k.runs) - len(k.ownRuns()); len(k.reports) > 1+reruns {
 		a.flag(k, reportedTwice)
 	}
+	if len(k.reports) == 0 && a.isStoredAsReported(k) {
+		a.flag(k, droppedReport)
+	}
 	for _, r := range k.reports {
 		before := filter(k.runs, func(x run) bool { return x.start <= r.at })
 		switch {
@@ -148,7 +189,7 @@ func (a *audit) checkReports(k *tick) {
 			if len(before) == 0 || !before[len(before)-1].isUnfinished() {
 				a.flag(k, falseLoss)
 			}
-		case len(k.ownRuns()) > 0 || a.gave(pause, period{k.at, k.at}):
+		case len(k.ownRuns()) > 0 || a.isDueInPause(k):
 			a.flag(k, falseMiss)
 		case len(k.timers) == 0:
 			a.flag(k, reportedUndue)

@@ -21,6 +21,7 @@ type version struct {
 
 	times    []time.Duration // when plain gocron would fire it, until the end of the program
 	calendar []time.Duration // the same without its start time
+	requests []time.Duration // when its RunNow was called, and returned nil
 }
 
 func newVersion(j job, owner *process) *version {
