@@ -83,8 +83,14 @@ func (k *tick) isMissed() bool {
 	if runs := k.ownRuns(); len(runs) > 0 {
 		return runs[0].started.Tick.Missed
 	}
-	hasReason := []schedule.Fate{schedule.FateSkipped, schedule.FatePaused, schedule.FateNoResult}
-	return len(k.reports) > 0 || !k.manual && !slices.Contains(hasReason, k.stored.Fate)
+	switch k.stored.Fate {
+	case schedule.FateSkipped, schedule.FatePaused:
+		return false
+	case schedule.FateNoResult: // a listener has skipped its run, which may have been a catch-up
+		isLate := k.stored.Began.Sub(k.stored.Tick.At) > k.due()-k.at+grace
+		return len(k.reports) > 0 || len(k.fired()) == 0 && isLate
+	}
+	return !k.manual
 }
 
 // previous returns the last tick of the schedule before k, or nil.

@@ -115,9 +115,11 @@ func (a *audit) checkRequest(asked timer) {
 		return r.started.Tick.Manual && r.version.process == asked.process && later.has(r.start)
 	})
 	// The call lives only in gocron's queue; see docs/limits.md#a-tick-was-late-or-did-not-run.
-	wait := period{asked.due, a.runsEnd(&tick{at: forever}, a.queueEnd(asked)) + promptly}
-	isDropped := asked.process.wasKilledIn(wait) || a.acts(wait, remove, removeByTag, reload)
-	if !hasRun && !isDropped && !a.warned("manual run", later) {
+	call := &tick{at: forever, timers: []timer{asked}}
+	wait := period{asked.due, a.waitEnd(call) + promptly}
+	isRemoved := a.acts(wait, remove, removeByTag, reload) || wait.has(a.job.StopAt) ||
+		hasUsedItsRuns(a, call)
+	if !hasRun && !isRemoved && !asked.process.wasKilledIn(wait) && !a.warned("manual run", later) {
 		a.failf("RunNow at %v has neither a run nor a warning", asked.due)
 	}
 }
