@@ -9,8 +9,8 @@
 // short-ttl or overlap, to change the options of quorumlock. Each line of output is an event of
 // bench/internal/schedulers.
 //
-// The libraries redis-lock, newscheduler and repeat instead run the gocron program of program.go.
-// They ignore FIRST-TICK, and their variant is crontab or interval.
+// The libraries redis-lock, newscheduler, repeat and elector instead run the gocron program of
+// program.go. They ignore FIRST-TICK, and their variant is crontab or interval.
 //
 // The program is outside ./bench so that the tests of the benchmark do not compile River.
 package main
@@ -49,7 +49,7 @@ func run(ctx context.Context, args []string) error {
 	libraries := map[string]startFunc{
 		"quorumlock": startQuorumlock, "once": startOnce, "gocron": startGocron, "river": startRiver,
 		"dbos": startDBOS, "redis-lock": startOnRedisLock, "newscheduler": onNewScheduler(),
-		"repeat": onNewScheduler(schedule.RepeatUnfinished(true)),
+		"repeat": onNewScheduler(schedule.RepeatUnfinished(true)), "elector": startOnElector,
 	}
 	s := store{os.Getenv("QUORUMLOCK_BENCH_REDIS"), os.Getenv("QUORUMLOCK_BENCH_POSTGRES")}
 	if len(args) != 3 || libraries[args[0]] == nil || s == (store{}) {

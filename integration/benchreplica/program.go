@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -13,7 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// This file has one gocron program, on gocron-redis-lock and on Locker.NewScheduler.
+// This file has one gocron program, on gocron-redis-lock, Locker.NewScheduler and an Elector.
 
 // programPeriod is the same as in bench/internal/schedulers.
 const (
@@ -37,14 +38,12 @@ func startOnRedisLock(_ context.Context, s store, j job) (func() error, error) {
 // onNewScheduler returns a startFunc for the program with the given options.
 func onNewScheduler(options ...gocron.JobOption) startFunc {
 	return func(_ context.Context, s store, j job) (func() error, error) {
-		client, err := redlock.New(redlock.Config{Addrs: []string{s.redis},
-			Logger: slog.New(slog.DiscardHandler)})
+		client, err := newClient(s)
 		if err != nil {
 			return nil, err
 		}
-		locker, err := schedule.NewLocker(client, schedule.WithMissed(func(e schedule.TickEvent) {
-			emitPeriod("report", e.Tick.At, int64(e.Earlier))
-		}))
+		locker, err := schedule.NewLocker(client, schedule.WithMissed(emitMissed),
+			schedule.WithLockerObserver(&schedule.Observer{Skipped: emitSkipped}))
 		if err != nil {
 			return nil, err
 		}
@@ -55,6 +54,40 @@ func onNewScheduler(options ...gocron.JobOption) startFunc {
 		stop := func() error { return errors.Join(scheduler.Shutdown(), client.Close()) }
 		return stop, startProgram(scheduler, j)
 	}
+}
+
+func emitMissed(e schedule.TickEvent) { emitPeriod("report", e.Tick.At, int64(e.Earlier)) }
+
+// emitSkipped ignores a tick that another replica has taken, or may still take.
+func emitSkipped(e schedule.TickEvent) {
+	if errors.Is(e.Err, schedule.ErrTickOverlap) {
+		emitPeriod("skip", e.Tick.At, 0)
+	}
+}
+
+func startOnElector(_ context.Context, s store, j job) (func() error, error) {
+	client, err := newClient(s)
+	if err != nil {
+		return nil, err
+	}
+	elector, err := schedule.NewElector(client, "cron", schedule.WithTakeover(programPeriod))
+	if err != nil {
+		return nil, err
+	}
+	scheduler, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
+	if err != nil {
+		return nil, err
+	}
+	stop := func() error {
+		_ = elector.Close() // a lease that is not released expires, and the table shows the cost
+		return errors.Join(scheduler.Shutdown(), client.Close())
+	}
+	return stop, startProgram(scheduler, j)
+}
+
+func newClient(s store) (*redlock.Client, error) {
+	return redlock.New(redlock.Config{Addrs: strings.Split(s.redis, ","),
+		Logger: slog.New(slog.DiscardHandler)})
 }
 
 func startProgram(scheduler gocron.Scheduler, j job) error {

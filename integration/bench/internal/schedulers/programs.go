@@ -15,9 +15,9 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/replicaproc"
 )
 
-// This file compares one gocron program on gocron-redis-lock and on Locker.NewScheduler. Its period
-// is longer than a lock's TTL, as in most programs, so a repeat fits before the next tick. In its
-// events, a tick is the number of a period since the Unix epoch.
+// This file compares one gocron program on gocron-redis-lock, Locker.NewScheduler and an Elector.
+// Its period is longer than a lock's TTL, as in most programs, so a repeat fits before the next
+// tick. In its events, a tick is the number of a period since the Unix epoch.
 
 const (
 	programPeriod  = 30 * time.Second // the same as in benchreplica
@@ -27,13 +27,15 @@ const (
 	quietPeriods = 2
 	faultRounds  = 3 // each has a period with the fault, and one without
 	faultPeriods = 2 * faultRounds
+	latePeriods  = 4 // for late runs and reports, which can take two minutes
 )
 
 // The program's libraries and variants, as benchreplica names them.
 const (
 	redisLock    = "redis-lock"
 	newScheduler = "newscheduler"
-	repeating    = "repeat" // NewScheduler with RepeatUnfinished
+	repeating    = "repeat"  // NewScheduler with RepeatUnfinished
+	elector      = "elector" // with WithTakeover
 
 	crontab  = "crontab"
 	interval = "interval"
@@ -43,23 +45,32 @@ const (
 	deployInRun    fault = "deploy during a run"
 	deployStopsAll fault = "deploy stops all replicas"
 	restartWhenDue fault = "Redis restarts when due"
-	allFaults      fault = "all" // the rows with the sums
+	serverWiped    fault = "one Redis wiped"
 )
 
-// programs returns the program with each schedule on each library.
-func programs() []scheduler { return slices.Concat(programsWith(crontab), programsWith(interval)) }
+var (
+	programFaults   = []fault{deployInRun, deployStopsAll, runnerKilled, restartWhenDue, serverWiped}
+	programVariants = []string{crontab, interval}
+)
 
+// programsWith returns the program with the given schedule, once for each column of the table.
 func programsWith(variant string) []scheduler {
-	return []scheduler{{"gocron-redis-lock", redisLock, 1, variant},
+	return []scheduler{
+		{"gocron-redis-lock", redisLock, 1, variant},
 		{"NewScheduler", newScheduler, 1, variant},
-		{"NewScheduler, RepeatUnfinished", repeating, 1, variant}}
+		{"with RepeatUnfinished", repeating, 1, variant},
+		{"NewScheduler, 3 nodes", newScheduler, 3, variant},
+		{"Elector, 3 nodes", elector, 3, variant},
+	}
 }
 
 func newProgramServices(program string) (all []*service) {
-	for _, f := range []fault{deployInRun, deployStopsAll, runnerKilled, restartWhenDue, redisWiped} {
-		for _, s := range programs() {
-			all = append(all, &service{scheduler: s, fault: f, program: program,
-				runTime: programRunTime, group: replicaproc.Group[event]{Decode: decode}})
+	for _, f := range programFaults {
+		for _, variant := range programVariants {
+			for _, s := range programsWith(variant) {
+				all = append(all, &service{scheduler: s, fault: f, program: program,
+					runTime: programRunTime, group: replicaproc.Group[event]{Decode: decode}})
+			}
 		}
 	}
 	return all
@@ -67,7 +78,7 @@ func newProgramServices(program string) (all []*service) {
 
 func periodStart(period int64) time.Time { return time.Unix(0, period*int64(programPeriod)) }
 
-// MeasurePrograms is like Measure for the gocron program. It takes about 6 min. It returns an error
+// MeasurePrograms is like Measure for the gocron program. It takes about 7 min. It returns an error
 // if a service has failed, because the sums then lack its periods.
 func MeasurePrograms(ctx context.Context, progress func(string, ...any)) (t report.Table, err error) {
 	dir, err := os.MkdirTemp("", "benchreplica-")
@@ -90,7 +101,7 @@ func MeasurePrograms(ctx context.Context, progress func(string, ...any)) (t repo
 	faultFrom := quietFrom + quietPeriods
 	each(services, func(s *service) error { return s.addSpacedReplicas(ctx, periodStart(first)) })
 	each(services, func(s *service) error { return s.injectRounds(ctx, faultFrom) })
-	sleep.Until(ctx, periodStart(faultFrom+faultPeriods+1)) // for late runs and reports
+	sleep.Until(ctx, periodStart(faultFrom+faultPeriods+latePeriods))
 	each(services, func(s *service) error { return s.group.Err() })
 	for _, s := range services {
 		if s.err != nil {
@@ -155,71 +166,4 @@ func (s *service) recreateReplicas(ctx context.Context, pause time.Duration) err
 	}
 	sleep.For(ctx, pause)
 	return s.addReplicas(ctx)
-}
-
-// addProgramRows adds a row for the quiet periods of each program, one for each service, and the
-// sum of each library.
-func addProgramRows(t *report.Table, services []*service, quietFrom, faultFrom int64) {
-	sums := map[string]Tally{} // by library
-	add := func(f fault, s scheduler, n Tally) {
-		addProgramRow(t, f, s, n)
-		sum := sums[s.library]
-		sum.add(n)
-		sums[s.library] = sum
-	}
-	for _, p := range programs() {
-		var quiet Tally
-		for _, s := range services {
-			if s.scheduler == p && s.err == nil {
-				quiet.add(count(s.recorded(), quietFrom, quietPeriods))
-			}
-		}
-		add(noFault, p, quiet)
-	}
-	for _, s := range services {
-		if s.err != nil {
-			t.Add(string(s.fault), s.scheduler.variant, s.scheduler.name, "failed")
-		} else {
-			add(s.fault, s.scheduler, count(s.recorded(), faultFrom, faultPeriods))
-		}
-	}
-	for _, p := range programsWith("both") {
-		addProgramRow(t, allFaults, p, sums[p.library])
-	}
-}
-
-func addProgramRow(t *report.Table, f fault, s scheduler, n Tally) {
-	silent := fmt.Sprint(n.Silent)
-	if s.library == redisLock {
-		silent = "not measured"
-	}
-	t.Add(string(f), s.variant, s.name, fmt.Sprint(n.Ticks), fmt.Sprint(n.Repeats),
-		fmt.Sprint(n.Lost), silent)
-}
-
-func programTable(redisLockVersion string) report.Table {
-	return report.Table{
-		Title: "One gocron program on gocron-redis-lock and on NewScheduler",
-		Method: fmt.Sprintf("Each row with a fault has its own Redis with `appendonly yes`, and %d"+
-			" replica processes that start %v apart and share one clock. They have one job every %v."+
-			" Its task takes %v, and returns early if its context ends. A row has its fault %d times,"+
-			" in every second period. \"none\" adds up the periods before the faults.",
-			replicas, startSpacing, programPeriod, programRunTime, faultRounds),
-		Columns: []report.Column{
-			{Name: "fault", Text: true, Help: fmt.Sprintf("a deploy during a run shuts a replica"+
-				" down gracefully, starts a new one and waits %v, three times, and begins with the"+
-				" runner. The other deploy sends SIGTERM to all replicas 1 s before a period, and"+
-				" starts the new ones together %v after the last exit. A killed runner is replaced"+
-				" at once. Redis shuts down 1 s before a period, and returns with its data after"+
-				" %v. A wipe is FLUSHALL during a run.", deployPause, outage, downtime)},
-			{Name: "job", Text: true, Help: "a `CronJob`, or a `DurationJob` without a start time."},
-			{Name: "scheduler", Text: true, Help: "gocron-redis-lock is " + redisLockVersion +
-				", with `WithTries(1)` as in its README. All other options are the defaults."},
-			{Name: "periods"},
-			{Name: "repeated", Help: "starts after the first of a period, even if that did not finish."},
-			{Name: "unfinished", Help: "periods without a finished run."},
-			{Name: "in silence", Help: "unfinished periods that did not reach `WithMissed`." +
-				" gocron-redis-lock has no such hook, but gocron's listeners see a task's error."},
-		},
-	}
 }

@@ -6,7 +6,7 @@
 //
 //	start ─> warm-up ─> quiet ticks (delay) ─> fault, and the ticks after it ─> late reports
 //
-// MeasurePrograms does the same for one gocron program, on gocron-redis-lock and on NewScheduler.
+// MeasurePrograms does the same for one gocron program, on each of gocron's hooks.
 package schedulers
 
 import (

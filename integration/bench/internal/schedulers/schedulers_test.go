@@ -36,6 +36,10 @@ func TestTicksAreCountedByOutcome(t *testing.T) {
 				e(started, 11, 2), e(committed, 11, 0), e(committed, 11, 0), e(started, 12, 3)},
 			Tally{Twice: 1, Repeats: 1, RolledBack: 1, Lost: 1, Silent: 1,
 				Delays: []time.Duration{1, 2, 3}}},
+		"a skipped tick is not silent, and uses up no report": {
+			[]event{e(skipped, 11, 0), e(reported, 12, 1)}, Tally{Lost: 3, Skipped: 1}},
+		"a tick that finishes after a skip is not skipped": {
+			[]event{e(skipped, 11, 0), e(ended, 11, 0)}, Tally{Lost: 2, Silent: 2}},
 		"a report of a finished tick covers no other": {
 			[]event{e(ended, 11, 0), e(reported, 11, 0)}, Tally{Lost: 2, Silent: 2}},
 		"a report covers only as many earlier ticks as it counts": {
@@ -80,12 +84,15 @@ func TestNoServiceIsDueWhileAnotherStartsOrEndsARun(t *testing.T) {
 	}
 }
 
-func TestTheLastRowsOfTheProgramAddUpEachLibrary(t *testing.T) {
+func TestTheLastRowsOfTheProgramAddUpEachColumn(t *testing.T) {
 	t.Parallel()
 	services := newProgramServices("")
 	for _, s := range services { // the first quiet period starts twice, and the next is reported
 		s.stored = []event{{kind: started, tick: 10}, {kind: started, tick: 10},
 			{kind: ended, tick: 10}, {kind: reported, tick: 11}}
+		if s.scheduler.nodes > 1 {
+			s.stored = append(s.stored, event{kind: skipped, tick: 12}, event{kind: ended, tick: 13})
+		}
 	}
 	table := programTable("")
 	addProgramRows(&table, services, 10, 10+quietPeriods)
@@ -93,9 +100,9 @@ func TestTheLastRowsOfTheProgramAddUpEachLibrary(t *testing.T) {
 	for _, row := range table.Rows[len(table.Rows)-3:] {
 		got = append(got, strings.Join(row, "|"))
 	}
-	want := []string{"all|both|gocron-redis-lock|80|10|70|not measured",
-		"all|both|NewScheduler|80|10|70|60",
-		"all|both|NewScheduler, RepeatUnfinished|80|10|70|60"}
+	want := []string{"all|both|80|10 / 70|10 / 70|10 / 70|10 / 60|10 / 60",
+		"unfinished: skipped||||0|0|10|",
+		"unfinished: unreported|||no reports|60|60|40|no reports"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

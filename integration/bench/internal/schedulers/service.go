@@ -52,7 +52,7 @@ func (s *service) startServers(ctx context.Context) (err error) {
 			redisproc.WithConfig("appendonly yes"))
 	}
 	// Admit would record the default MaxTTL on the node. A short quarantine ends during the warm-up.
-	isOurs := slices.Contains([]string{quorumlock, once, newScheduler, repeating}, library)
+	isOurs := slices.Contains([]string{quorumlock, once, newScheduler, repeating, elector}, library)
 	if err == nil && isOurs && s.scheduler.variant != shortTTL {
 		err = peers.Admit(ctx, s.nodes.Addrs())
 	}
@@ -108,7 +108,9 @@ func (s *service) inject(ctx context.Context, from int64) error {
 	case serverRestart, restartWhenDue:
 		return s.restart(ctx, s.nodes[:min(1, len(s.nodes))])
 	case redisWiped:
-		return s.wipe(ctx, from)
+		return s.wipe(ctx, s.nodes, from)
+	case serverWiped:
+		return s.wipe(ctx, s.nodes[:1], from)
 	case replicasDown:
 		s.group.Kill()
 		sleep.For(ctx, outage)
@@ -138,11 +140,11 @@ func (s *service) killReplica(ctx context.Context, from int64) (err error) {
 	return errors.Join(victim.Kill(), s.addReplica(ctx))
 }
 
-// wipe flushes all nodes during a run.
-func (s *service) wipe(ctx context.Context, from int64) error {
+// wipe flushes the nodes during a run.
+func (s *service) wipe(ctx context.Context, nodes redisproc.Nodes, from int64) error {
 	_, err := s.await(ctx, func(e event) bool { return e.kind == started && e.tick >= from })
-	for i := 0; i < len(s.nodes) && err == nil; i++ {
-		_, err = s.nodes[i].Do(ctx, "FLUSHALL")
+	for i := 0; i < len(nodes) && err == nil; i++ {
+		_, err = nodes[i].Do(ctx, "FLUSHALL")
 	}
 	return err
 }

@@ -23,6 +23,7 @@ const (
 	started   = "start"  // a run starts; value is its delay in nanoseconds
 	ended     = "end"    // a run has finished
 	reported  = "report" // the tick did not run or finish; value counts earlier such ticks
+	skipped   = "skip"   // the tick did not run, because another run held the job's lock
 	retained  = "retain" // the store has the tick as an unfinished job
 	committed = "commit" // the database has the row of a run; such a run has no "end"
 )
@@ -34,14 +35,17 @@ type Tally struct {
 	Repeats    int             // such commits or starts after the first of a tick
 	RolledBack int             // runs that started in vain before their tick committed
 	Lost       int             // no run finished, and none will follow
-	Silent     int             // lost, and not reported
+	Skipped    int             // lost, because it was skipped
+	Silent     int             // lost, and neither skipped nor reported
 	Retained   int             // kept in the store for a later retry
 	Delays     []time.Duration // of each tick's first run
 }
 
 // count tallies the given number of ticks, starting at the tick from.
 func count(events []event, from int64, ticks int) Tally {
-	seen := map[string]map[int64]int{started: {}, ended: {}, retained: {}, committed: {}}
+	seen := map[string]map[int64]int{
+		started: {}, ended: {}, skipped: {}, retained: {}, committed: {},
+	}
 	t, end := Tally{Ticks: ticks}, from+int64(ticks)
 	reports, last := new(ticktest.Reports), end-1
 	for _, e := range events {
@@ -62,7 +66,8 @@ func count(events []event, from int64, ticks int) Tally {
 	}
 	for tick := last; tick >= from; tick-- { // a report covers the nearest ticks
 		at := time.Unix(tick, 0)
-		silent := lost(tick) && !reports.Cover(at, false)
+		isSkipped := lost(tick) && seen[skipped][tick] > 0
+		silent := lost(tick) && !isSkipped && !reports.Cover(at, false)
 		if tick >= end {
 			continue
 		}
@@ -71,6 +76,7 @@ func count(events []event, from int64, ticks int) Tally {
 		t.Repeats += max(counted-1, 0)
 		t.RolledBack += seen[started][tick] - counted
 		t.Lost += oneIf(lost(tick))
+		t.Skipped += oneIf(isSkipped)
 		t.Silent += oneIf(silent)
 		t.Retained += oneIf(seen[retained][tick] > 0)
 	}
@@ -90,6 +96,7 @@ func (t *Tally) add(other Tally) {
 	t.Repeats += other.Repeats
 	t.RolledBack += other.RolledBack
 	t.Lost += other.Lost
+	t.Skipped += other.Skipped
 	t.Silent += other.Silent
 	t.Retained += other.Retained
 	t.Delays = append(t.Delays, other.Delays...)
