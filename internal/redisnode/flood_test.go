@@ -225,23 +225,36 @@ func TestSubscribingToANodeThatIsDownCausesNoFlood(t *testing.T) {
 // Each call also reads INFO, which still works. That must not pass for a recovery.
 func TestABusyClientLogsARefusalOnceAndThenItsEnd(t *testing.T) {
 	t.Parallel()
-	for _, reply := range []string{"-NOPERM no\r\n", "-OOM no\r\n"} {
-		var state atomic.Pointer[serverState]
-		state.Store(new(serverState))
-		server := &oneThread{fault: func(words []string) string { return state.Load().reply(words) }}
-		withClient(t, server, pooledNode, func(c *redlock.Client, log *logtest.Buffer) {
-			untilGranted(c)
-			for ends, next := range []serverState{{"evalsha": reply}, {}} {
-				state.Store(&next)
-				for range 100 {
-					_, _ = c.TryLock(context.Background(), "k")
-					time.Sleep(300 * time.Millisecond)
-				}
-				text := log.String()
-				if strings.Count(text, "node not usable") != 1 || strings.Count(text, "restored") != ends {
-					t.Errorf("%q: want 1 warning and %d recoveries:\n%s", reply, ends, text)
-				}
+	for _, test := range []struct {
+		code           string
+		alsoAdmissions bool
+	}{
+		{"NOPERM", false}, {"NOPERM", true}, {"OOM", false}, {"OOM", true}, {"MISCONF", true},
+		{"READONLY", false}, {"READONLY", true}, {"QUOTA", false}, {"QUOTA", true},
+	} {
+		var refuses atomic.Bool
+		server := &oneThread{fault: func(words []string) string {
+			if refuses.Load() && words[0] == "evalsha" && (test.alsoAdmissions || !isAdmission(words)) {
+				return "-" + test.code + " no\r\n"
 			}
+			return ""
+		}}
+		t.Run(fmt.Sprint(test), func(t *testing.T) {
+			withClient(t, server, pooledNode, func(c *redlock.Client, log *logtest.Buffer) {
+				untilGranted(c)
+				time.Sleep(15 * time.Second) // past the first trial write
+				for ends := range 2 {
+					refuses.Store(ends == 0)
+					for range 100 {
+						_, _ = c.TryLock(context.Background(), "k")
+						time.Sleep(300 * time.Millisecond)
+					}
+					text := log.String()
+					if strings.Count(text, "node not usable") != 1 || strings.Count(text, "restored") != ends {
+						t.Errorf("want 1 warning and %d recoveries:\n%s", ends, text)
+					}
+				}
+			})
 		})
 	}
 }

@@ -19,15 +19,15 @@ func asksForVotes(b *redisnode.Batch) bool {
 	return false
 }
 
-// RefusesWrites reports whether err is the reply of a node that is up but refuses all writes.
-func RefusesWrites(err error) bool {
+// refusesWrites reports whether err is the reply of a node that is up but refuses all writes.
+func refusesWrites(err error) bool {
 	return err != nil && redisnode.HasCode(err, "OOM", "MISCONF", "NOREPLICAS", "CLUSTERDOWN")
 }
 
 // writeRefusal returns the node's error if a guarded call failed because the node refuses writes.
 func writeRefusal(b *redisnode.Batch) error {
 	for i := range b.Calls {
-		if c := &b.Calls[i]; c.Guarded && RefusesWrites(c.Err) {
+		if c := &b.Calls[i]; c.Guarded && refusesWrites(c.Err) {
 			return c.Err
 		}
 	}

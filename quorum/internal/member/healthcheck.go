@@ -228,11 +228,12 @@ func (h *healthCheck) check() (refusal, err error) {
 	return refusal, err
 }
 
-// keepIfLasting records a refusal that a trial write would get too, because this check sends none.
-// The node then counts as refusing until it passes a trial, and not only until its next INFO.
+// keepIfLasting records an error reply like that to a trial write, because this check sends none.
+// The node then counts as refusing until it passes a trial, and not only until its next INFO. A
+// node that is loading its data needs no trial, because its next admission shows the end.
 func (h *healthCheck) keepIfLasting(refusal error) {
-	isDenied := redisnode.ErrorCode(redisnode.ReplyText(refusal)) == "NOPERM" // also in an admission
-	if h.m.HasConnections() && (guard.RefusesWrites(refusal) || isDenied) {
+	reply := redisnode.ReplyText(refusal)
+	if h.m.HasConnections() && reply != "" && redisnode.ErrorCode(reply) != "LOADING" {
 		_ = h.m.recordTrial(refusal)
 	}
 }
