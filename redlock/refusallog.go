@@ -61,7 +61,7 @@ func (c *Client) logRefusal(node int, err error) {
 	d := diagnosis.Of(err)
 	isNew := c.refusals[node].add(d)
 	if isNew {
-		c.log.Warn("redlock: node not usable", "node", c.engine.NodeName(node),
+		c.log.Warn("redlock: node not usable: it refuses requests", "node", c.engine.NodeName(node),
 			"error", diagnosis.Describe(err), "advice", d.Remedy)
 		c.logVotes(1<<node, 1<<node)
 	}

@@ -21,7 +21,7 @@ func TestARefusalIsLoggedOnceEachTimeThatItBegins(t *testing.T) {
 				a.Nodes(f.Context())
 			}
 			log, want := buffer.String(), min(round, 5) // a flapping node must not flood the log
-			for _, text := range []string{"node not usable", "out of memory; raise", "node recovered",
+			for _, text := range []string{"node not usable:", "out of memory; raise", "node recovered",
 				"quorum restored"} {
 				if got := strings.Count(log, text); got != want {
 					f.Fatalf("got %q %d times, want %d:\n%s", text, got, want, log)
