@@ -33,6 +33,9 @@ func Explain(err error) error {
 	return &explainedError{described: Describe(err), remedy: Of(err).Remedy}
 }
 
+// HasRemedy reports whether Explain has put the remedy into the text of err.
+func HasRemedy(err error) bool { return errors.As(err, new(*explainedError)) }
+
 // WithoutRemedy shortens a result of Explain to that of Describe.
 func WithoutRemedy(err error) error {
 	if explained, ok := err.(*explainedError); ok {

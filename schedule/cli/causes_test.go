@@ -6,7 +6,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/redlock"
 )
 
 func TestCommandsNameTheSettingOrTheFault(t *testing.T) {
@@ -18,8 +20,8 @@ func TestCommandsNameTheSettingOrTheFault(t *testing.T) {
 		t.Helper()
 		for _, command := range []string{"nodes", "jobs"} {
 			got := call(t, []string{addr}, "-prefix", prefix, command)
-			if !strings.Contains(got.errors, advice) || strings.Contains(got.errors, "unavailable") {
-				t.Errorf("%s on %s: got %q, want only %q", command, addr, got.errors, advice)
+			if strings.Count(got.errors, advice) != 1 || strings.Contains(got.errors, "unavailable") {
+				t.Errorf("%s on %s: got %q, want only %q, once", command, addr, got.errors, advice)
 			}
 		}
 	}
@@ -34,6 +36,16 @@ func TestCommandsNameTheSettingOrTheFault(t *testing.T) {
 	}
 	wantAdvice(right, "", "raise the server's maxmemory")
 	wantAdvice(right, "never used:", "raise the server's maxmemory")
+}
+
+func TestAnUnknownLeaderComesWithItsCause(t *testing.T) {
+	t.Parallel()
+	var e election
+	e.Lease = redlock.Status{Nodes: 1, Quorum: 1,
+		PerNode: []redlock.NodeLock{{Err: redisnode.ErrReplica}}}
+	if got, want := e.describeLeader(), "leader unknown: Redis is read-only"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }
 
 func TestAMalformedListOfAddressesIsRefused(t *testing.T) {
