@@ -11,8 +11,8 @@ var (
 	readOnly = Diagnosis{
 		Headline: "Redis is read-only",
 		Cause:    "a replica or a read-only server",
-		Remedy: "point the client at the primary, by an address that follows failovers; during a" +
-			" failover, the client reconnects by itself",
+		Remedy: "point the client at the primary, by an address that follows failovers; no two" +
+			" nodes may share a primary; if a failover is in progress, just wait",
 	}
 	tooFewReplicas = Diagnosis{
 		Headline: "Redis has too few replicas to accept writes",
@@ -57,7 +57,7 @@ var replies = map[string]Diagnosis{
 		Headline: "the Redis user lacks permissions",
 		Cause:    "the user lacks permissions",
 		Remedy: "run ACL LOG on the server to see what it denies, and grant the user those" +
-			" permissions; docs/redis.md#permissions lists all",
+			" permissions; see docs/redis.md#permissions",
 	},
 	"OOM": {
 		Headline: "Redis is out of memory",
@@ -68,8 +68,8 @@ var replies = map[string]Diagnosis{
 	"MISCONF": {
 		Headline: "Redis cannot write to its disk",
 		Cause:    "refuses writes because it cannot save to disk",
-		Remedy: "check the server's disk for space, permissions and faults, as its log says;" +
-			" keep the server running, because its data is not saved",
+		Remedy: "keep the server running, because its data is not saved; read its log, and check" +
+			" the server's disk for space, permissions and faults",
 	},
 	"READONLY":   readOnly,
 	"NOREPLICAS": tooFewReplicas,

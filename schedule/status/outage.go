@@ -13,9 +13,9 @@ import (
 // startingNotice explains the first quarantine. A wrong prefix or database number looks the same.
 func startingNotice(prefix string) string {
 	return "Redis is new to this service, or has just restarted, so jobs wait until any earlier lock" +
-		" has expired. No action is needed, unless Redis should already have this service's data." +
-		" Then compare the Prefix " + safetext.Quoted(prefix) + " and the address's database number" +
-		" with those of the other replicas."
+		" has expired. If Redis should already have this service's data, compare the Prefix " +
+		safetext.Quoted(prefix) + " and the address's database number (0 if it has none) with the" +
+		" other replicas: if they differ, jobs run twice. No action is needed if they match."
 }
 
 // outageHeadline returns the heading of the page.
