@@ -62,7 +62,10 @@ func waitedForDeadClaim(a *audit, k *tick) bool {
 func waitedThroughStop(a *audit, k *tick) bool {
 	r := k.runs[0]
 	leavesQueue := func(up period) bool {
-		return up.end < r.start && a.isQueued(r.version.process, up.end)
+		// A claim holds a slot too, even if the stop cancels it before its run.
+		behindClaim := a.isCrowded(gocron.LimitModeWait) &&
+			slices.ContainsFunc(r.version.times, period{up.end - claimTime, up.end}.has)
+		return up.end < r.start && (behindClaim || a.isQueued(r.version.process, up.end))
 	}
 	return slices.ContainsFunc(r.version.uptimes(), leavesQueue) &&
 		!r.version.isUp(k.due(), r.start) && period{k.due(), a.graceEnd(k)}.has(r.start)
