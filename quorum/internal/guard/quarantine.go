@@ -97,6 +97,7 @@ type WaitError struct {
 
 	byRunID bool // the node has no master_replid
 
+	//lint:ignore U1000 errors.As finds its promoted method
 	sealedMark
 }
 

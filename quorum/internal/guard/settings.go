@@ -61,6 +61,7 @@ type Settings struct {
 	// OnHealthChange is called when a node starts to fail, and with a nil error when it recovers.
 	OnHealthChange func(node int, err error)
 
+	//lint:ignore U1000 sealed.Open uses it through a promoted method
 	sealedCallbacks
 }
 
