@@ -19,7 +19,7 @@ func TestSchedules(t *testing.T) {
 		runSeeds(t, 100, func(uint64) uint64 { return seed })
 		return
 	}
-	n := seeded.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](200, 12))
+	n := seeded.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](200, 15))
 	first := seeded.Number(t, "QUORUMLOCK_SEED", 1)
 	runSeeds(t, n, func(i uint64) uint64 { return first + i })
 }
