@@ -23,7 +23,7 @@ func TestSchedulesWithDataLoss(t *testing.T) {
 		runScenarios(t, 100, func(uint64) *Scenario { return dataLossScenario(seed) })
 		return
 	}
-	n := seeded.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](200, 8))
+	n := seeded.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](200, 10))
 	first := seeded.Number(t, "QUORUMLOCK_SEED", 1)
 	runScenarios(t, n, func(i uint64) *Scenario { return dataLossScenario(first + i) })
 }
