@@ -89,14 +89,23 @@ func awaitPage(t *testing.T, s *cluster, site http.Handler, want string, match f
 var warning = regexp.MustCompile(
 	`</span><small>.*|class="notice".*|<li><i class="marker .*|file=alert.svg`)
 
+// incident matches the line about ticks that were missed or lost within the last hour.
+var incident = regexp.MustCompile(`<li><i class="marker .*href="\?ticks=(missed|lost)&.*`)
+
 // The test retries, because a busy machine can make a node seem slow for a moment. A warning that
-// the demo's setup causes would persist.
+// the demo's setup causes would persist. So does an incident, which is expected only if the
+// replica has measured a delay.
 func TestThePageOfAHealthyDemoHasNoWarning(t *testing.T) {
 	t.Parallel()
 	s, _, site := manualDemo(t, "web-1")
 	const healthy = "All 3 jobs are on time" // those of NewScheduler
 	awaitPage(t, s, site, healthy+" and no warning", func(got string) bool {
-		return strings.Contains(got, healthy) && !warning.MatchString(got) &&
+		headline := healthy
+		if wasStarved := len(s.verdict().slow) > 0; wasStarved && incident.MatchString(got) {
+			headline = "Some earlier ticks did not succeed"
+			got = incident.ReplaceAllString(got, "")
+		}
+		return strings.Contains(got, headline) && !warning.MatchString(got) &&
 			!strings.Contains(got, "guard")
 	})
 }
