@@ -29,6 +29,26 @@ func TestOneServerDoesNotRenewALockTwice(t *testing.T) {
 	}
 }
 
+// The rightful address answers and then fails, so the slower duplicate gets its server.
+func TestAServerThatChangesItsNodeDuringARenewalCountsOnce(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		f.admitAll()
+		p := f.process(redlock.Config{})
+		l := f.mustLock(&p.user, "k")
+		time.Sleep(time.Second)
+		f.nodes[2].Faults().Down(true)
+		p.addrs[0].pointTo(f.nodes[1])
+		f.wantRefused(p, "same server", 0)
+		p.addrs[0].to().Faults().DelayReplies(fakenode.Fixed(20 * time.Millisecond))
+		time.AfterFunc(time.Millisecond, func() {
+			p.links[1].Faults().Down(true)
+			_, _ = p.Inspect(f.Context(), "other") // notices the failure
+		})
+		f.wantErr(l.Extend(f.Context()), redlock.ErrNoQuorum)
+	})
+}
+
 // A backup changes the replication ID, and a renewal is the first to see that.
 func TestANewIDOfTheSameServerCostsNoVote(t *testing.T) {
 	t.Parallel()

@@ -56,4 +56,13 @@ var countedMutants = []Mutant{
 		Package: "./redlock",
 		Run:     "^TestANewIDOfTheSameServerCostsNoVote$",
 	},
+	{
+		Name:    "counted: a server that changes its node",
+		Rule:    "a renewal that began on a known duplicate does not count",
+		File:    "quorum/internal/guard/run.go",
+		Old:     "if earlier != nil {",
+		New:     "if false {",
+		Package: "./redlock",
+		Run:     "^TestAServerThatChangesItsNodeDuringARenewalCountsOnce$",
+	},
 }
