@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
 	"github.com/quorumlock/quorumlock/quorum/internal/guard"
@@ -13,13 +14,14 @@ import (
 
 // A ballot is a bid's state for one node, apart from the vote itself.
 type ballot struct {
-	request      member.Request   // storage for the first request
-	inFlight     *member.Request  // nil if answered; until then the previous vote stands
-	retried      bool             // the node timed out and was asked once more
-	waitersAhead uint8            // if the node refused: clients ahead in its wait queue
-	left         time.Duration    // if the node refused: the TTL of the holder's key
-	counter      uint64           // of a node that granted; 0 if it accepted the proposed token
-	granted      guard.Quarantine // set if the node granted the lock
+	request      member.Request     // storage for the first request
+	inFlight     *member.Request    // nil if answered; until then the previous vote stands
+	retried      bool               // the node timed out and was asked once more
+	waitersAhead uint8              // if the node refused: clients ahead in its wait queue
+	server       redisnode.ServerID // that sent the reply
+	left         time.Duration      // if the node refused: the TTL of the holder's key
+	counter      uint64             // of a node that granted; 0 if it accepted the proposed token
+	granted      guard.Quarantine   // set if the node granted the lock
 	err          error
 }
 
@@ -28,6 +30,7 @@ func (b *ballot) record(
 	h *Hold, node vote.Set, reply script.Reply, err error, got member.Answer,
 ) vote.Vote {
 	b.err = err
+	b.server = got.Server
 	b.inFlight = nil
 	h.markAnswered(node)
 	if got.Resent {
@@ -80,6 +83,10 @@ func (a *bid) Receive(r *member.Request, got member.Answer) {
 	}
 	reply, info, err := a.checkAnswer(r, &got)
 	a.hold.mu.Lock()
+	if rejected := a.engine().rejectDuplicate(r.Node(), &got, a.serverOf); rejected {
+		reply = script.Reply{}
+		err = got.Err
+	}
 	queuedRelease := a.hold.queuedRelease
 	cast := a.ballots[r.Node()].record(a.hold, 1<<r.Node(), reply, err, got)
 	if a.won && a.finished && a.tick == nil {

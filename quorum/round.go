@@ -80,11 +80,12 @@ func (r *round) sendWith(
 		r.answers = make([]roundAnswer, n)
 	}
 	deadline := r.engine.group.Timestamp(time.Now().Add(timeout))
+	receiver := r.receiverFor(command)
 	for i := range n {
 		switch {
 		case asked.Has(i):
 			r.tally.Pending++
-			r.answers[i].request = member.NewRequest(r, i, command, opts.notBefore, deadline)
+			r.answers[i].request = member.NewRequest(receiver, i, command, opts.notBefore, deadline)
 		case unknown.Has(i):
 			r.tally.Failed++
 		default:

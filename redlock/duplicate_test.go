@@ -2,6 +2,7 @@ package redlock_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,21 +33,58 @@ func TestOneServerDoesNotRenewALockTwice(t *testing.T) {
 // The rightful address answers and then fails, so the slower duplicate gets its server.
 func TestAServerThatChangesItsNodeDuringARenewalCountsOnce(t *testing.T) {
 	t.Parallel()
+	for name, known := range map[string]bool{"new duplicate": false, "known duplicate": true} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 3, func(f *fixture) {
+				f.admitAll()
+				p := f.process(redlock.Config{})
+				l := f.mustLock(&p.user, "k")
+				time.Sleep(time.Second)
+				f.nodes[2].Faults().Down(true)
+				p.addrs[0].pointTo(f.nodes[1])
+				if known {
+					f.wantRefused(p, "same server", 0)
+				}
+				p.addrs[0].to().Faults().DelayReplies(fakenode.Fixed(20 * time.Millisecond))
+				time.AfterFunc(time.Millisecond, func() { f.cutOff(p, 1) })
+				f.wantCountedOnce(l.Extend(f.Context()))
+			})
+		})
+	}
+}
+
+// The duplicate has never led to another server, so it gets no quarantine.
+func TestAServerThatChangesItsNodeDuringABidCountsOnce(t *testing.T) {
+	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
 		f.admitAll()
-		p := f.process(redlock.Config{})
-		l := f.mustLock(&p.user, "k")
-		time.Sleep(time.Second)
 		f.nodes[2].Faults().Down(true)
+		p := f.process(redlock.Config{})
 		p.addrs[0].pointTo(f.nodes[1])
-		f.wantRefused(p, "same server", 0)
-		p.addrs[0].to().Faults().DelayReplies(fakenode.Fixed(20 * time.Millisecond))
-		time.AfterFunc(time.Millisecond, func() {
-			p.links[1].Faults().Down(true)
-			_, _ = p.Inspect(f.Context(), "other") // notices the failure
-		})
-		f.wantErr(l.Extend(f.Context()), redlock.ErrNoQuorum)
+		p.addrs[0].to().Faults().DelayReplies(fakenode.Fixed(5 * time.Millisecond))
+		time.AfterFunc(time.Millisecond, func() { f.cutOff(p, 1) })
+		_, err := p.TryLock(f.Context(), "k")
+		f.wantCountedOnce(err)
+		time.Sleep(time.Second)
+		if owner, ok := f.nodes[1].Get("k"); ok {
+			f.Errorf("the failed bid has left its key, with the owner %q", owner)
+		}
 	})
+}
+
+// cutOff breaks a process's link to a node, and makes its client notice that.
+func (f *fixture) cutOff(p *process, node int) {
+	p.links[node].Faults().Down(true)
+	_, _ = p.Inspect(f.Context(), "other")
+}
+
+// wantCountedOnce checks that a call has failed because another address leads to node1.
+func (f *fixture) wantCountedOnce(err error) {
+	f.Helper()
+	f.wantErr(err, redlock.ErrNoQuorum)
+	if err != nil && !strings.Contains(err.Error(), "same server as node node1") {
+		f.Errorf("the error does not name the other node: %v", err)
+	}
 }
 
 // A backup changes the replication ID, and a renewal is the first to see that.

@@ -47,24 +47,37 @@ func (g *Guard) discardIfDuplicate(batch *redisnode.Batch) {
 
 // checkOwnServer returns a refusal unless the dataset with this ID is on the node's own server. It
 // sends nothing if the cached information shows that. Without INFO, nothing can be checked.
-func (g *Guard) checkOwnServer(ctx context.Context, id string) (refusal, err error) {
-	if !g.hasOtherNodes() || id == "" || id == noInfoID || g.info.showsOwn(id) {
+//
+// It notes the server in the batch's calls, because another node may own that server by the time
+// that the replies are counted.
+func (g *Guard) checkOwnServer(
+	ctx context.Context, batch *redisnode.Batch, id string,
+) (refusal, err error) {
+	if !g.hasOtherNodes() || id == "" || id == noInfoID {
 		return nil, nil
 	}
-	_, refusal, err = g.describeAgain(ctx)
-	if refusal == nil && err == nil && !g.info.showsOwn(id) {
-		refusal = errDatasetChanged // the address leads to more than one server
+	server, own := g.info.ownServerWith(id)
+	if !own {
+		if _, refusal, err = g.describeAgain(ctx); refusal != nil || err != nil {
+			return refusal, err
+		}
+		if server, own = g.info.ownServerWith(id); !own {
+			return errDatasetChanged, nil // the address leads to more than one server
+		}
 	}
-	return refusal, err
+	for i := range batch.Calls {
+		batch.Calls[i].Server = server
+	}
+	return nil, nil
 }
 
-// showsOwn reports whether the cached information has the dataset with this ID on a server that no
-// other node owns.
-func (s *serverInfo) showsOwn(id string) bool {
+// ownServerWith returns the server in the cached information. ok reports whether that server has
+// the dataset with this ID, and no other node owns it.
+func (s *serverInfo) ownServerWith(id string) (server redisnode.ServerID, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	replID, runID := s.details.Identity, s.details.RunID
 	hasNoID := id == redisnode.NoIdentity || replID == "" && runID == "" && !s.stale
 	matches := id == replID || id == runID || hasNoID
-	return s.known && matches && s.refusal == nil && !s.owners.isTaken(s.index, runID)
+	return s.id, s.known && matches && s.refusal == nil && !s.owners.isTaken(s.index, runID)
 }
