@@ -33,20 +33,29 @@ func TestOneServerDoesNotRenewALockTwice(t *testing.T) {
 // The rightful address answers and then fails, so the slower duplicate gets its server.
 func TestAServerThatChangesItsNodeDuringARenewalCountsOnce(t *testing.T) {
 	t.Parallel()
-	for name, known := range map[string]bool{"new duplicate": false, "known duplicate": true} {
+	for name, tc := range map[string]struct{ known, unguarded, restarts bool }{
+		"new duplicate":                     {},
+		"known duplicate":                   {known: true},
+		"known duplicate without the guard": {known: true, unguarded: true},
+		"known duplicate with a new run ID": {known: true, restarts: true},
+	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, 3, func(f *fixture) {
 				f.admitAll()
-				p := f.process(redlock.Config{})
+				p := f.process(redlock.Config{DisableRestartGuard: tc.unguarded})
 				l := f.mustLock(&p.user, "k")
 				time.Sleep(time.Second)
 				f.nodes[2].Faults().Down(true)
 				p.addrs[0].pointTo(f.nodes[1])
-				if known {
+				if tc.known {
 					f.wantRefused(p, "same server", 0)
+					time.Sleep(700 * time.Millisecond) // the next request checks the address again
 				}
-				p.addrs[0].to().Faults().DelayReplies(fakenode.Fixed(20 * time.Millisecond))
+				p.addrs[0].to().Faults().DelayRequests(fakenode.Fixed(20 * time.Millisecond))
 				time.AfterFunc(time.Millisecond, func() { f.cutOff(p, 1) })
+				if tc.restarts {
+					time.AfterFunc(2*time.Millisecond, f.nodes[1].Restart)
+				}
 				f.wantCountedOnce(l.Extend(f.Context()))
 			})
 		})

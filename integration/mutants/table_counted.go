@@ -57,6 +57,15 @@ var countedMutants = []Mutant{
 		Run:     "^TestANewIDOfTheSameServerCostsNoVote$",
 	},
 	{
+		Name:    "counted: a known duplicate that gets the server",
+		Rule:    "a renewal that began on a known duplicate does not count",
+		File:    "quorum/internal/guard/run.go",
+		Old:     "if earlier != nil {",
+		New:     "if false {",
+		Package: "./redlock",
+		Run:     "^TestAServerThatChangesItsNodeDuringARenewalCountsOnce$",
+	},
+	{
 		Name:    "counted: a server that changes its node in a renewal",
 		Rule:    "a round counts each server once",
 		File:    "quorum/duplicate.go",
