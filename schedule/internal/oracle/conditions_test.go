@@ -79,6 +79,9 @@ func waitedInVain(a *audit, k *tick) bool {
 		changes = append(changes, update)
 	}
 	return !slices.ContainsFunc(k.fired(), func(t timer) bool {
+		if hasUsedItsRuns(a, &tick{at: k.at, timers: []timer{t}}) {
+			return false // this replica has made no call
+		}
 		wait := period{t.due, a.callEnd(k, t) + promptly}
 		isCutOff := wait.end >= a.graceEnd(k) || wait.has(a.job.StopAt) || a.acts(wait, changes...) ||
 			!t.process.isUp(wait.start, wait.end)

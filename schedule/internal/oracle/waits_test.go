@@ -119,5 +119,10 @@ func (a *audit) holdsUp(k *tick, p *process, when period) bool {
 	// The claim for another job takes a slot even if another process gets that run.
 	isClaimed := func(r run) bool { return r.version.Name != a.job.Name && when.has(r.start) }
 	isDropped := a.isCrowded(gocron.LimitModeReschedule) && slices.ContainsFunc(a.got.runs, isClaimed)
-	return isDropped || a.gave(pause, when) || a.hasOtherRun(k, when)
+	// The repeat of an older tick goes first, also while it waits for the interrupted run's result.
+	awaitsRepeat := slices.ContainsFunc(a.runs, func(r run) bool {
+		repeatsOlder := r.started.Tick.Attempt > 1 && r.started.Tick.At.Before(a.at(k.at))
+		return repeatsOlder && period{r.start - scanInterval, r.start}.meets(when)
+	})
+	return isDropped || awaitsRepeat || a.gave(pause, when) || a.hasOtherRun(k, when)
 }
