@@ -79,7 +79,7 @@ func waitedInVain(a *audit, k *tick) bool {
 		changes = append(changes, update)
 	}
 	return !slices.ContainsFunc(k.fired(), func(t timer) bool {
-		if hasUsedItsRuns(a, &tick{at: k.at, timers: []timer{t}}) {
+		if len(k.runs) == 0 && hasUsedItsRuns(a, &tick{at: k.at, timers: []timer{t}}) {
 			return false // this replica has made no call
 		}
 		wait := period{t.due, a.callEnd(k, t) + promptly}
