@@ -36,6 +36,18 @@ func hasUsedItsRuns(a *audit, k *tick) bool {
 	})
 }
 
+// callers returns the fired timers of a tick that has not run, without those whose replica has used
+// its limited runs. If that leaves none, it returns them all, so that only hasUsedItsRuns applies.
+func (a *audit) callers(k *tick) []timer {
+	withRuns := filter(k.fired(), func(t timer) bool {
+		return !hasUsedItsRuns(a, &tick{at: k.at, timers: []timer{t}})
+	})
+	if len(k.runs) > 0 || len(withRuns) == 0 {
+		return k.fired()
+	}
+	return withRuns
+}
+
 // isDroppedByLimit needs a full scheduler on each replica that has fired the tick.
 func isDroppedByLimit(a *audit, k *tick) bool {
 	return a.LimitMode == gocron.LimitModeReschedule &&
@@ -75,13 +87,11 @@ func waitedThroughStop(a *audit, k *tick) bool {
 // loses its times. An Update that keeps those times must keep the tick.
 func waitedInVain(a *audit, k *tick) bool {
 	changes := append(a.scheduleChanges(k.due()), reload)
-	if a.isUnaligned(a.job) || a.job.isOneTime() || a.job.MovesStart || a.job.DropsStart {
+	getsNewTimes := a.isUnaligned(a.job) || a.job.isOneTime() || a.job.MovesStart || a.job.DropsStart
+	if getsNewTimes || isLastBeforeStop(a, k) { // gocron removes a job that has no tick left
 		changes = append(changes, update)
 	}
-	return !slices.ContainsFunc(k.fired(), func(t timer) bool {
-		if len(k.runs) == 0 && hasUsedItsRuns(a, &tick{at: k.at, timers: []timer{t}}) {
-			return false // this replica has made no call
-		}
+	return !slices.ContainsFunc(a.callers(k), func(t timer) bool {
 		wait := period{t.due, a.callEnd(k, t) + promptly}
 		isCutOff := wait.end >= a.graceEnd(k) || wait.has(a.job.StopAt) || a.acts(wait, changes...) ||
 			!t.process.isUp(wait.start, wait.end)
@@ -99,7 +109,7 @@ func stoppedWhileDraining(a *audit, k *tick) bool {
 	delay := period{k.due(), a.waitEnd(k) + promptly}
 	needsWarning := !a.wasKilledIn(delay) && !a.acts(delay, update, edit, reload, remove) &&
 		!delay.has(a.job.StopAt)
-	return a.job.Signature == requestContext && !slices.ContainsFunc(k.fired(), couldRun) &&
+	return a.job.Signature == requestContext && !slices.ContainsFunc(a.callers(k), couldRun) &&
 		(!needsWarning || a.warned("not run", period{k.due(), forever}))
 }
 

@@ -24,8 +24,23 @@ func (a *audit) countRuns(p *process, at time.Duration) (n int) {
 		if holdsSlot {
 			n++
 		}
+		if r.version.process == p && a.awaitsOwnRun(r, at) {
+			n++
+		}
 	}
 	return n
+}
+
+// awaitsOwnRun reports whether a run at the start was waiting, in its own slot, for a tick of its job
+// that had overtaken it in gocron's queue.
+func (a *audit) awaitsOwnRun(r run, at time.Duration) bool {
+	if !r.version.AtStart || !r.started.Tick.Manual || at >= r.start-promptly {
+		return false
+	}
+	return slices.ContainsFunc(a.got.runs, func(earlier run) bool {
+		return earlier.version == r.version && !earlier.started.Tick.Manual &&
+			earlier.locked().has(at) && earlier.locked().has(r.start)
+	})
 }
 
 // mayWaitFor reports whether a process can have a call that waits for the manual run of another
