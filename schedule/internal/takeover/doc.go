@@ -45,7 +45,8 @@
 //
 // A job is known only by its context, which Update replaces. A tick that stays in a singleton's
 // queue across an Update therefore looks new. Doubting every new job after one has ended would cost
-// unrelated jobs their takeover.
+// unrelated jobs their takeover. A tick that leaves that queue in the first 250 ms of a second can
+// look new too. Doubting such calls would cost a returning leader the first tick of each crontab.
 //
 // An [IdleWatch] uses the same marks to report the ticks that no standby can take over, because the
 // leader keeps its lease and starts nothing.

@@ -100,7 +100,7 @@ func (s *takeoverScene) compare(plain *takeoverScene, counts takeoverCounts) (vi
 		case len(runs) > 1 && n > 1:
 			counts["repeated both ways"]++
 		case len(runs) > 1:
-			judge(tick, "repeated", excuseRepeat(runs))
+			judge(tick, "repeated", s.excuseRepeat(runs))
 		case n == 0:
 			counts["lost only without the option"]++
 		case n > 1:
@@ -130,12 +130,28 @@ func (s *takeoverScene) wasCanceledByEdit(tick gocronTick) bool {
 	})
 }
 
-// excuseRepeat returns why the option is not the cause of a tick's last run, or "".
-func excuseRepeat(runs []gocronCall) string {
-	if !runs[len(runs)-1].option {
+// excuseRepeat returns why the option could not prevent a tick's last run, or "".
+func (s *takeoverScene) excuseRepeat(runs []gocronCall) string {
+	last := runs[len(runs)-1]
+	switch {
+	case !last.option:
 		return "the replica lacks the option"
+	case s.looksPunctual(last, runs[0].answered):
+		return "a returning leader took a singleton's queued tick for a new one"
 	}
 	return ""
+}
+
+// looksPunctual reports whether nothing shows a leader that a call has been in a singleton's queue
+// since the given time: the call comes early in a second, and gocron has asked for other jobs.
+func (s *takeoverScene) looksPunctual(call gocronCall, since time.Duration) bool {
+	const cronDelay = 250 * time.Millisecond
+	wasQueued := s.limit == 0 && s.mode(call.job) == gocron.LimitModeWait &&
+		call.clock()-call.at > guard
+	askedForOthers := slices.ContainsFunc(s.calls, func(c gocronCall) bool {
+		return c.by == call.by && c.job != call.job && since < c.asked && c.answered < call.asked
+	})
+	return call.led && wasQueued && askedForOthers && call.clock()%time.Second < cronDelay
 }
 
 // checkRepeats counts the repeated ticks by their cause, and returns those that gocron has asked
