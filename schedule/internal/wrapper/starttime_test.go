@@ -118,3 +118,18 @@ func TestAnIntervalMayStopBeforeItsFirstTick(t *testing.T) {
 		f.WantReports()
 	})
 }
+
+// gocron runs a one-time job at its times, whatever its start time is.
+func TestAStartTimeHidesNoTickOfAOneTimeJob(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a")
+		p.add(f.atMinutesOneAndTwo(), 0, f.startAt(3*time.Minute))
+		f.UntilMinute(0.9)
+		f.Must(p.StopJobs())
+		f.UntilMinute(1.6)
+		p.Start()
+		f.UntilMinute(6)
+		f.WantRunsAfter(0, 2*time.Minute)
+		f.WantReports("1 missed")
+	})
+}
