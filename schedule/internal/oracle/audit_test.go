@@ -18,6 +18,12 @@ const (
 	reportDelay = 2 * time.Minute // after Grace, or after an outage
 )
 
+// The numbers that the manual states.
+const (
+	maxStarts     = 5 // of a tick, with RepeatUnfinished
+	historyLength = 20
+)
+
 const (
 	claimTime    = 20 * time.Millisecond // covers the round trips of a claim or a release
 	drainDelay   = 15 * time.Second      // for which a replica lets the others go first, at most

@@ -70,7 +70,8 @@ func waitedForDeadClaim(a *audit, k *tick) bool {
 }
 
 // waitedThroughStop covers a call that stays in the queue of a limit from StopJobs to Start. It
-// then takes the newest tick, even one that was due in between.
+// then takes the newest tick that gocron had listed before the stop, even one that was due in
+// between. With limited runs that list is short, so the tick's Grace may have ended.
 func waitedThroughStop(a *audit, k *tick) bool {
 	r := k.runs[0]
 	leavesQueue := func(up period) bool {
@@ -79,16 +80,19 @@ func waitedThroughStop(a *audit, k *tick) bool {
 			slices.ContainsFunc(r.version.times, period{up.end - claimTime, up.end}.has)
 		return up.end < r.start && (behindClaim || a.isQueued(r.version.process, up.end))
 	}
+	mayStart := period{k.due(), a.graceEnd(k)}
+	if a.job.Runs > 0 {
+		mayStart.end = forever
+	}
 	return slices.ContainsFunc(r.version.uptimes(), leavesQueue) &&
-		!r.version.isUp(k.due(), r.start) && period{k.due(), a.graceEnd(k)}.has(r.start)
+		!r.version.isUp(k.due(), r.start) && mayStart.has(r.start)
 }
 
 // waitedInVain needs each call for the tick to wait until Grace ends, its replica stops, or the job
 // loses its times. An Update that keeps those times must keep the tick.
 func waitedInVain(a *audit, k *tick) bool {
 	changes := append(a.scheduleChanges(k.due()), reload)
-	getsNewTimes := a.isUnaligned(a.job) || a.job.isOneTime() || a.job.MovesStart || a.job.DropsStart
-	if getsNewTimes || isLastBeforeStop(a, k) { // gocron removes a job that has no tick left
+	if a.updateChangesTimes() || isLastBeforeStop(a, k) { // gocron removes a job that has no tick left
 		changes = append(changes, update)
 	}
 	return !slices.ContainsFunc(a.callers(k), func(t timer) bool {
@@ -159,6 +163,29 @@ func isHeldUp(a *audit, k *tick) bool {
 
 func isUpdatedInClaim(a *audit, k *tick) bool {
 	return a.isUnaligned(a.job) && a.acts(period{k.due(), k.due() + claimTime}, update)
+}
+
+// dropsStartInClaim covers an Update that changes the job, because its start time has passed.
+func dropsStartInClaim(a *audit, k *tick) bool {
+	hasStart := func(t timer) bool { return t.StartAt != 0 }
+	return a.job.DropsStart && slices.ContainsFunc(k.timers, hasStart) &&
+		a.acts(period{k.due(), k.due() + claimTime}, update)
+}
+
+// followsRerun needs a rerun of the previous tick that began while this one could start late.
+func followsRerun(a *audit, k *tick) bool {
+	previous := a.previous(k)
+	return previous != nil && slices.ContainsFunc(previous.runs, func(r run) bool {
+		return r.started.Tick.Rerun && period{k.due(), k.due() + grace}.has(r.start)
+	})
+}
+
+// isPushedOut needs a full history of later ticks and manual runs.
+func isPushedOut(a *audit, k *tick) bool {
+	later := filter(a.ticks, func(other *tick) bool {
+		return other.at > k.at && other.stored.Fate != schedule.FateUnknown
+	})
+	return k.stored.Fate == schedule.FateUnknown && len(later) >= historyLength
 }
 
 // precedesMiss also counts a newer tick that still waits after the default Grace.

@@ -196,7 +196,20 @@ func (a *audit) acts(when period, verbs ...verb) bool {
 // isPaused reports whether a pause has met a call for the tick, or the time that the scans know.
 func (a *audit) isPaused(k *tick) bool {
 	meetsCall := func(t timer) bool { return a.gave(pause, period{t.due, a.callEnd(k, t)}) }
-	return slices.ContainsFunc(k.fired(), meetsCall) || a.isDueInPause(k)
+	calls := append(k.fired(), filter(k.timers, a.isHandedOver)...)
+	return slices.ContainsFunc(calls, meetsCall) || a.isDueInPause(k)
+}
+
+// isHandedOver reports whether an Update has canceled a timer's claim, and left its tick to the new
+// version.
+func (a *audit) isHandedOver(t timer) bool {
+	return t.isUp(t.due, t.due) && a.acts(period{t.due, t.due + claimTime}, update) &&
+		!a.updateChangesTimes()
+}
+
+// updateChangesTimes reports whether an Update can give the job other times without an edit.
+func (a *audit) updateChangesTimes() bool {
+	return a.isUnaligned(a.job) || a.job.isOneTime() || a.job.MovesStart || a.job.DropsStart
 }
 
 // isDueInPause takes the start of an interval for its due time if each process has its own.
@@ -215,6 +228,12 @@ func (a *audit) asksForManualRuns() bool {
 // mayRepeat reports whether some version of the job has RepeatUnfinished.
 func (a *audit) mayRepeat() bool {
 	return slices.ContainsFunc(a.versions, func(v *version) bool { return a.repeats(v.job) })
+}
+
+// isRepeatable reports whether a run's tick must start again if the run does not finish.
+func (a *audit) isRepeatable(r run) bool {
+	started := r.started.Tick
+	return a.repeats(r.version.job) && !started.Manual && !started.Rerun && started.Attempt < maxStarts
 }
 
 // missEnd returns from when a tick that has not run counts as missed.

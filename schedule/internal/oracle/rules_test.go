@@ -125,7 +125,6 @@ func (a *audit) checkRequest(asked timer) {
 }
 
 func (a *audit) checkStarts(k *tick) {
-	const maxStarts = 5
 	runs := k.ownRuns()
 	if len(runs) < len(k.runs) && !a.gave(rerun, period{k.at, forever}) {
 		a.flag(k, runsTwice)
@@ -172,7 +171,7 @@ func (a *audit) checkEnd(k *tick) {
 	case !last.isUnfinished():
 	case !slices.ContainsFunc(k.reports, func(r report) bool { return r.at >= last.end }):
 		a.flag(k, silentLoss)
-	case a.repeats(last.version.job) && !k.manual && !last.started.Tick.Rerun:
+	case a.isRepeatable(last):
 		a.flag(k, notRepeated)
 	}
 }
@@ -219,7 +218,7 @@ func (a *audit) isStoredTruly(k *tick) bool {
 
 // describes reports whether a record has the result of a run.
 func (a *audit) describes(stored schedule.TickRecord, r run) bool {
-	isRepeatable := a.repeats(r.version.job) && !r.started.Tick.Manual && !r.started.Tick.Rerun
+	isRepeatable := a.isRepeatable(r)
 	want := schedule.FateSucceeded
 	switch {
 	case r.ending == killed, r.ending == interrupted && isRepeatable:

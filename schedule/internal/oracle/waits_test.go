@@ -14,7 +14,7 @@ func (a *audit) isFull(p *process, at time.Duration) bool {
 	return a.Limit > 0 && int(a.Limit) <= a.countRuns(p, at)+a.countDraining(p, at)
 }
 
-// countRuns returns how many slots of a process had a run, or a call that waits for one.
+// countRuns returns how many slots of a process had a run, its claim, or a call that waits for one.
 func (a *audit) countRuns(p *process, at time.Duration) (n int) {
 	for _, r := range a.got.runs {
 		holdsSlot := period{r.start - promptly, r.end + claimTime}.has(at)
@@ -28,17 +28,28 @@ func (a *audit) countRuns(p *process, at time.Duration) (n int) {
 			n++
 		}
 	}
+	for _, s := range a.got.skips {
+		if s.process == p && (period{s.at - promptly, s.at + claimTime}).has(at) {
+			n++
+		}
+	}
 	return n
 }
 
-// awaitsOwnRun reports whether a run at the start was waiting, in its own slot, for a tick of its job
-// that had overtaken it in gocron's queue.
+// awaitsOwnRun reports whether a run was waiting, in its own slot, for another run of its job. A run
+// at the start waits for a tick that has overtaken it in gocron's queue. The tick of a one-time job
+// waits for a manual run.
 func (a *audit) awaitsOwnRun(r run, at time.Duration) bool {
-	if !r.version.AtStart || !r.started.Tick.Manual || at >= r.start-promptly {
+	isManual := r.started.Tick.Manual
+	mayWait := r.version.AtStart
+	if !isManual {
+		mayWait = r.version.Kind == oneTime && !a.at(at).Before(r.started.Tick.At)
+	}
+	if !mayWait || at >= r.start-promptly {
 		return false
 	}
 	return slices.ContainsFunc(a.got.runs, func(earlier run) bool {
-		return earlier.version == r.version && !earlier.started.Tick.Manual &&
+		return earlier.version == r.version && earlier.started.Tick.Manual != isManual &&
 			earlier.locked().has(at) && earlier.locked().has(r.start)
 	})
 }
