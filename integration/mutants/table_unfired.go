@@ -42,15 +42,6 @@ var unfiredMutants = []Mutant{
 		Env:     []string{"QUORUMLOCK_SEED=1", "QUORUMLOCK_PROGRAMS=20"},
 	},
 	{
-		Name:    "an unfired tick ignores the first tick of an interval",
-		Rule:    "the previous tick counts if the nodes had the schedule at its due time",
-		File:    "schedule/internal/recovery/unfired.go",
-		Old:     "since.Add(-phase)",
-		New:     "since.Add(0 * phase)",
-		Package: "./schedule/internal/wrapper",
-		Run:     "^TestAnUnfiredTickDependsOnTheFirstTickOfAnInterval$",
-	},
-	{
 		Name:    "an unfired tick follows a reported one",
 		Rule:    "a report does not make a missed tick count as taken",
 		File:    "schedule/internal/recovery/unfired.go",

@@ -269,17 +269,27 @@ func diedWithoutWitness(a *audit, k *tick) bool {
 	return k.lastRun().ending == killed && hasNoWitness(a, k)
 }
 
-// startsInGrace needs a replica that got the job within 30 s. Only a tick that is held up there gets
-// the longer Grace of LimitModeWait.
 func startsInGrace(a *audit, k *tick) bool {
+	return a.isTimelyLateStart(k) && !mayHaveRunElsewhere(a, k)
+}
+
+// followsFirstInterval needs a previous tick whose interval began before the nodes had the schedule.
+func followsFirstInterval(a *audit, k *tick) bool {
+	previous := a.previous(k)
+	return a.isUnaligned(a.job) && a.isTimelyLateStart(k) && previous != nil &&
+		wasNotListed(a, previous) && !wasNotListed(a, k)
+}
+
+// isTimelyLateStart needs a replica that got the job within 30 s. Only a tick that is held up there
+// gets the longer Grace of LimitModeWait.
+func (a *audit) isTimelyLateStart(k *tick) bool {
 	r, inGrace := k.runs[0], period{k.due(), k.due() + grace}
 	gotJob := slices.ContainsFunc(r.version.uptimes(), func(up period) bool {
 		return inGrace.has(up.start)
 	})
 	wasHeldUp := r.start <= a.graceEnd(k) &&
 		a.holdsUp(k, r.version.process, period{r.start - 2*scanInterval, r.start})
-	return a.mayStartLate(a.job) && gotJob && (inGrace.has(r.start) || wasHeldUp) &&
-		!mayHaveRunElsewhere(a, k)
+	return a.mayStartLate(a.job) && gotJob && (inGrace.has(r.start) || wasHeldUp)
 }
 
 // mayHaveRunElsewhere reports whether the nodes cannot have had the schedule when the tick was due,

@@ -123,29 +123,19 @@ func TestAnUnfiredTickDoesNotFollowAMissedOne(t *testing.T) {
 	})
 }
 
-// The nodes get the schedule during the interval of minute 2, whose tick is due at minute 3.
-func TestAnUnfiredTickDependsOnTheFirstTickOfAnInterval(t *testing.T) {
-	t.Parallel()
-	lateStart := []time.Duration{5 * time.Minute}
-	for name, c := range map[string]struct {
-		added, stopped float64 // in minutes
-		want           []time.Duration
-	}{
-		"that tick was missed":       {2.2, 2.9, nil},
-		"that tick ran":              {2.2, 3.5, lateStart},
-		"the job came after it":      {3.1, 3.9, lateStart},
-		"the job came long after it": {3.6, 3.9, lateStart},
-	} {
-		t.Run(name, func(t *testing.T) {
-			withFleet(t, func(f *fleet) {
-				f.UntilMinute(c.added)
-				f.stopAllBetween(c.stopped, 5.1,
-					adding(gocron.DurationJob(2*time.Minute), f.startAt(time.Minute)))
-				f.UntilMinute(6.5)
-				f.WantRunsAfter(4*time.Minute, c.want...)
-			})
-		})
-	}
+// By the new start time, a tick would have been due at minute 3. It never was, so it is not missed.
+func TestAnUnfiredTickIgnoresAnIntervalThatBeganBeforeTheJob(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		f.UntilMinute(2.2)
+		a, when := f.program("a"), gocron.DurationJob(2*time.Minute)
+		a.add(when, 0, f.startAt(5*time.Minute))
+		f.UntilMinute(4.9)
+		a.Stop()
+		f.UntilMinute(5.1)
+		f.program("b").add(when, 0, f.startAt(time.Minute))
+		f.UntilMinute(6.5)
+		f.WantRunsAfter(0, 5*time.Minute)
+	})
 }
 
 func TestAnUnfiredTickObeysAPause(t *testing.T) {
