@@ -132,7 +132,7 @@ func TestAnUnfiredTickIgnoresAnIntervalThatBeganBeforeTheJob(t *testing.T) {
 		f.UntilMinute(4.9)
 		a.Stop()
 		f.UntilMinute(5.1)
-		f.program("b").add(when, 0, f.startAt(time.Minute))
+		adding(when, f.startAt(time.Minute))(f.program("b"))
 		f.UntilMinute(6.5)
 		f.WantRunsAfter(0, 5*time.Minute)
 	})
