@@ -303,10 +303,12 @@ func mayHaveRunElsewhere(a *audit, k *tick) bool {
 		(len(previous.runs) == 0 || previous.runs[0].start > k.due())
 }
 
-// isCaughtUp needs the newest missed tick of the last hour.
+// isCaughtUp needs the newest missed tick of the last hour. A tick that still waits after the default
+// Grace counts as missed.
 func isCaughtUp(a *audit, k *tick) bool {
 	start := k.runs[0].start
-	wasMissed := len(k.fired()) == 0 || isDroppedByLimit(a, k) || waitedInVain(a, k)
+	stillWaits := period{k.due() + grace, a.waitEnd(k) + promptly}.has(start)
+	wasMissed := len(k.fired()) == 0 || isDroppedByLimit(a, k) || waitedInVain(a, k) || stillWaits
 	isNewest := !slices.ContainsFunc(a.ticks, func(later *tick) bool {
 		hasRun := len(later.runs) > 0 && later.runs[0].start < start
 		return later.at > k.at && later.at+grace+promptly < start && later.isMissed() && !hasRun
@@ -328,7 +330,15 @@ func wasAway(a *audit, k *tick) bool {
 }
 
 func returnsInTime(a *audit, k *tick) bool {
-	return wasAway(a, k) && (startsInGrace(a, k) || isCaughtUp(a, k))
+	asIfKept := *k // the tick of an interval can be due after its At
+	for _, v := range a.versions {
+		for _, due := range v.times {
+			if v.tickAt(due) == k.at {
+				asIfKept.timers = []timer{{v, due}}
+			}
+		}
+	}
+	return wasAway(a, k) && (startsInGrace(a, &asIfKept) || isCaughtUp(a, k))
 }
 
 func isMovedByRestart(a *audit, k *tick) bool {

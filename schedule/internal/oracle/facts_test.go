@@ -46,6 +46,12 @@ func (k *tick) fired() []timer {
 
 func (t timer) isOnSchedule() bool { return slices.Contains(t.calendar, t.due) }
 
+// next returns the following time of the timer's version.
+func (t timer) next() time.Duration {
+	later := filter(t.times, func(at time.Duration) bool { return at > t.due })
+	return slices.Min(append(later, forever))
+}
+
 func (r run) isUnfinished() bool { return r.ending == interrupted || r.ending == killed }
 
 // returnedAtExit reports whether the process ended while the run's result was on its way.
@@ -82,6 +88,9 @@ func (a *audit) hasOtherRun(k *tick, when period) bool {
 func (k *tick) isMissed() bool {
 	if runs := k.ownRuns(); len(runs) > 0 {
 		return runs[0].started.Tick.Missed
+	}
+	if k.stored.Tick.Rerun && len(k.fired()) > 0 { // the record no longer shows a skip or a pause
+		return len(k.reports) > 0
 	}
 	switch k.stored.Fate {
 	case schedule.FateSkipped, schedule.FatePaused:

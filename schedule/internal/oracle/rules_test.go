@@ -101,7 +101,8 @@ func (a *audit) checkSkip(k *tick) {
 	if !a.warned("skipped", later) && !a.wasKilledIn(later) {
 		a.flag(k, silentSkip)
 	}
-	if a.waitsForRun(a.job) && !a.job.isOneTime() && a.waitEnd(k)+2*promptly < a.graceEnd(k) {
+	graceEnd := min(a.graceEnd(k), k.timers[0].next()) // even if the job is gone by then
+	if a.waitsForRun(a.job) && !a.job.isOneTime() && a.waitEnd(k)+2*promptly < graceEnd {
 		a.flag(k, skippedEarly)
 	}
 }

@@ -146,9 +146,12 @@ func (a *audit) holdsUp(k *tick, p *process, when period) bool {
 	isClaimed := func(r run) bool { return r.version.Name != a.job.Name && when.has(r.start) }
 	isDropped := a.isCrowded(gocron.LimitModeReschedule) && slices.ContainsFunc(a.got.runs, isClaimed)
 	// The repeat of an older tick goes first, also while it waits for the interrupted run's result.
+	// A pause that begins during that wait puts the repeat off.
+	isPutOff := a.gave(pause, period{when.end, when.end + scanInterval})
 	awaitsRepeat := slices.ContainsFunc(a.runs, func(r run) bool {
 		repeatsOlder := r.started.Tick.Attempt > 1 && r.started.Tick.At.Before(a.at(k.at))
-		return repeatsOlder && period{r.start - scanInterval, r.start}.meets(when)
+		startsSoon := period{r.start - scanInterval, r.start}.meets(when)
+		return repeatsOlder && (startsSoon || isPutOff && r.start > when.end)
 	})
 	return isDropped || awaitsRepeat || a.gave(pause, when) || a.hasOtherRun(k, when)
 }
