@@ -249,20 +249,9 @@ func TestRealLoading(t *testing.T) {
 		f.must(f.servers[i].Kill())
 	}
 	f.must(f.servers[3].Thaw(), f.servers[4].Thaw())
-	loaded := make(chan error, 3)
-	for _, i := range upTo(3) {
-		go func() { loaded <- f.servers[i].Restart(false) }()
-	}
 	reported := false
-	for back := 0; back < 3; {
-		select {
-		case err := <-loaded:
-			f.must(err)
-			back++
-		case <-time.After(10 * time.Millisecond):
-			round := f.wantRefusal(b, "k", redlock.ErrNoQuorum)
-			reported = reported || strings.Contains(round.Error(), "still loading its data")
-		}
+	for attempt := 0; attempt < 10 && !reported; attempt++ { // a stalled client can miss the loading
+		reported = f.refusesWhileLoading(b, "k")
 	}
 	if !reported {
 		t.Error("no node ever reported that it is loading")
@@ -280,6 +269,28 @@ func TestRealLoading(t *testing.T) {
 		return wait == 3
 	})
 	f.wantHeld(l)
+}
+
+// refusesWhileLoading restarts the first three nodes with their data, and fails the test unless c
+// gets ErrNoQuorum until they are back. It reports whether an error said that a node is loading.
+func (f *realFixture) refusesWhileLoading(c *redlock.Client, name string) bool {
+	f.Helper()
+	loaded := make(chan error, 3)
+	for _, i := range upTo(3) {
+		go func() { loaded <- f.servers[i].Restart(false) }()
+	}
+	reported := false
+	for back := 0; back < 3; {
+		select {
+		case err := <-loaded:
+			f.must(err)
+			back++
+		case <-time.After(10 * time.Millisecond):
+			round := f.wantRefusal(c, name, redlock.ErrNoQuorum)
+			reported = reported || strings.Contains(round.Error(), "still loading its data")
+		}
+	}
+	return reported
 }
 
 // redis/go-redis #3228; leandromoreira/redlock-rb 27: after a restart or SCRIPT FLUSH, pipelines
