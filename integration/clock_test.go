@@ -87,16 +87,18 @@ func TestRestartWithAWrongClockAllowsNoSecondHolder(t *testing.T) {
 		t.Run(fmt.Sprint(step), func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, 3, WithClock(), persistent)
-			a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
+			// Each renewal needs both other nodes. With the usual TTL, a stall of 2 s would end the lock.
+			cfg := redlock.Config{TTL: 3 * ttl}
+			a, b := f.admittedClient(cfg), f.newClient(cfg)
 			contested := f.startContest(a, "k")
 			n := f.Nodes[0]
 			f.must(n.StepClock(step), n.Kill(), n.Start())
-			if contested.contenderWins(f, b, 3*ttl) {
+			if contested.contenderWins(f, b, 2*cfg.TTL) {
 				t.Error("the contender got the lock")
 			}
 			f.wantHeld(contested.first)
 			f.unlock(contested.first)
-			f.unlock(f.lockWithin(2*ttl, b, "k"))
+			f.unlock(f.lockWithin(2*cfg.TTL, b, "k"))
 		})
 	}
 }

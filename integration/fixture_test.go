@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -105,13 +106,16 @@ func each[T any](f *fixture, count int, items []T, do func(T) error) {
 	}
 }
 
-// mustTryLock takes a lock that must be free.
+// mustTryLock takes a lock that must be free. It tries again only if a node has answered late.
 func (f *fixture) mustTryLock(
 	c *redlock.Client, name string, opts ...redlock.LockOption,
 ) *redlock.Lock {
 	f.Helper()
-	l, err := c.TryLock(f.Context(), name, opts...)
-	f.must(err)
+	var l *redlock.Lock
+	f.must(realclient.RetryLate(func() (err error) {
+		l, err = c.TryLock(f.Context(), name, opts...)
+		return err
+	}))
 	return l
 }
 

@@ -184,7 +184,7 @@ func TestRealReadOnly(t *testing.T) {
 	f.must(f.servers[0].ReplicaOf(elsewhere))
 	f.mustUnlock(f.mustLock(c, "k"))
 	f.must(f.servers[1].ReplicaOf(elsewhere), f.servers[2].ReplicaOf(elsewhere))
-	err := retryLate(func() error {
+	err := realclient.RetryLate(func() error {
 		_, err := c.TryLock(t.Context(), "k")
 		return err
 	})

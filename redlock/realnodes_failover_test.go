@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/testing/loopback"
+	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -238,7 +239,7 @@ func TestRealSentinel(t *testing.T) {
 	if got, want := votesFrom.Sub(began), f.ttl+13*time.Second; got < want-100*time.Millisecond {
 		t.Errorf("the pair votes %v after the failover, want %v", got, want)
 	}
-	f.must(retryLate(func() error { return first.Extend(t.Context()) }))
+	f.must(realclient.RetryLate(func() error { return first.Extend(t.Context()) }))
 	if _, err := b.TryLock(t.Context(), "k"); err == nil {
 		t.Error("the other client got the lock")
 	}

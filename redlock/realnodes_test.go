@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -97,7 +97,7 @@ func (f *realFixture) mustLock(
 ) *redlock.Lock {
 	f.Helper()
 	var l *redlock.Lock
-	f.must(retryLate(func() (err error) {
+	f.must(realclient.RetryLate(func() (err error) {
 		l, err = c.TryLock(f.Context(), name, opts...)
 		return err
 	}))
@@ -110,20 +110,6 @@ func waitUntil(t *testing.T, what string, cond func() bool) {
 	for end := time.Now().Add(time.Minute); !cond(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("not within a minute: %s", what)
-		}
-	}
-}
-
-// retryLate retries a call that found no quorum because a node answered late, as happens on a busy
-// machine. It returns any other result immediately.
-func retryLate(call func() error) error {
-	isLate := func(e *redlock.NodeError) bool { return quorum.NoAnswerInTime(e) }
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		err := call()
-		round, _ := errors.AsType[*redlock.RoundError](err)
-		if round == nil || !errors.Is(err, redlock.ErrNoQuorum) ||
-			!slices.ContainsFunc(round.Errs, isLate) || time.Now().After(deadline) {
-			return err
 		}
 	}
 }
@@ -152,7 +138,7 @@ func (f *realFixture) wantRefusal(
 	if slices.Contains(want, redlock.ErrNoQuorum) {
 		err = try()
 	} else {
-		err = retryLate(try)
+		err = realclient.RetryLate(try)
 	}
 	wantErr(f.T, err, want...)
 	var round *redlock.RoundError
@@ -180,7 +166,7 @@ func (f *realFixture) awaitNoKeys(name string) {
 
 func (f *realFixture) mustUnlock(l *redlock.Lock) {
 	f.Helper()
-	f.must(retryLate(func() error { return l.Unlock(f.Context()) }))
+	f.must(realclient.RetryLate(func() error { return l.Unlock(f.Context()) }))
 }
 
 func (f *realFixture) wantHeld(l *redlock.Lock) {

@@ -4,8 +4,10 @@ package realclient
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -39,6 +42,20 @@ func Eventually(tb testing.TB, what string, try func() error) {
 		}
 		if time.Now().After(deadline) {
 			tb.Fatalf("%s: not within %v: %v", what, Patience, err)
+		}
+	}
+}
+
+// RetryLate retries a call that found no quorum because a node answered late, as happens on a busy
+// machine. It returns any other result immediately.
+func RetryLate(call func() error) error {
+	isLate := func(e *redlock.NodeError) bool { return quorum.NoAnswerInTime(e) }
+	for deadline := time.Now().Add(Patience); ; time.Sleep(20 * time.Millisecond) {
+		err := call()
+		round, _ := errors.AsType[*redlock.RoundError](err)
+		if round == nil || !errors.Is(err, redlock.ErrNoQuorum) ||
+			!slices.ContainsFunc(round.Errs, isLate) || time.Now().After(deadline) {
+			return err
 		}
 	}
 }
