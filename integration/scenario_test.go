@@ -174,7 +174,9 @@ func repairRaceScenario(r *recorder, cfg redlock.Config) {
 		owner, err := r.Nodes[0].Do(r.Context(), "GET", "k")
 		return err == nil && owner != nil
 	})
-	r.mustTryLock(b, "barrier") // once this is answered, the contender has received the vote
+	// Once this call is answered, the contender has received the vote. A retry would come too late.
+	_, err = b.TryLock(r.Context(), "barrier")
+	r.must(err)
 	each(r.fixture, 1, r.Nodes, (*Node).Kill)
 	each(r.fixture, 1, r.Nodes, (*Node).StartEmpty)
 	for first.Remaining() > 0 {

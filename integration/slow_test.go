@@ -24,7 +24,7 @@ func TestAMajorityThatIsTooSlowIsNoQuorum(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
 	c := f.admittedClient(redlock.Config{NodeTimeout: 250 * time.Millisecond})
-	f.unlock(f.mustTryLock(c, "warm"))
+	f.mustTryLock(c, "warm", redlock.WithoutRenewal()) // expires; an Unlock could miss the 250 ms
 	each(f, 3, f.Nodes, func(n *Node) error { return n.Slow(400*time.Millisecond, 0) })
 	for range 3 {
 		start := time.Now()
