@@ -12,8 +12,8 @@
 // must be true, and the history and the log must agree with what the task did. A skipped tick needs
 // a warning, and so does a RunNow that starts no run.
 //
-// Only the list in allowances_test.go excuses a fault. Each entry cites a heading of the manual,
-// and names a seed that needs it. With -v, the test prints the share of the seeds that uses it.
+// Only the list in allowances_test.go excuses a fault. Each entry names a seed that needs it.
+// With -v, the test prints the share of the seeds that uses it.
 //
 // # The comparison
 //
@@ -21,7 +21,7 @@
 // events. Each event must occur equally often in each window of time, and NewScheduler must not
 // warn. The comparison ends at a tick that starts late after a downtime, which gocron never runs.
 //
-// Only the list in differences_test.go allows anything else, and docs/gocron.md has the same list.
+// Only the list in differences_test.go allows anything else.
 // Further tests fail if an entry is needless, or if gocron has an option that no program uses.
 //
 // gocron orders simultaneous events at random, so such a program should not depend on that order.

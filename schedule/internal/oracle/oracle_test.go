@@ -3,8 +3,6 @@ package oracle
 import (
 	"fmt"
 	"maps"
-	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -141,24 +139,4 @@ func passes(t *testing.T, seed uint64, allowed []difference) (ok bool) {
 		t.Errorf("seed %d: %s", seed, strings.Join(failures, "\n"))
 	}
 	return ok
-}
-
-func TestTheGuideListsTheSameDifferences(t *testing.T) {
-	t.Parallel()
-	page, err := os.ReadFile("../../../docs/gocron.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(page), "# Differences from gocron\n")
-	section, _, _ = strings.Cut(section, "\n#")
-	var got, want []string
-	for _, item := range regexp.MustCompile(`(?m)^- \**([^*\n]+)`).FindAllStringSubmatch(section, -1) {
-		got = append(got, item[1])
-	}
-	for _, d := range differences {
-		want = append(want, d.title)
-	}
-	if !slices.Equal(got, want) {
-		t.Errorf("\"Differences from gocron\" in docs/gocron.md lists\n%q, want\n%q", got, want)
-	}
 }

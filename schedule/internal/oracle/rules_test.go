@@ -115,7 +115,7 @@ func (a *audit) checkRequest(asked timer) {
 	}) || slices.ContainsFunc(a.runs, func(r run) bool {
 		return r.started.Tick.Manual && r.version.process == asked.process && later.has(r.start)
 	})
-	// The call lives only in gocron's queue; see docs/limits.md#a-tick-was-late-or-did-not-run.
+	// The call lives only in gocron's queue.
 	call := &tick{at: forever, timers: []timer{asked}}
 	wait := period{asked.due, a.waitEnd(call) + promptly}
 	isRemoved := a.acts(wait, remove, removeByTag, reload) || wait.has(a.job.StopAt) ||

@@ -138,8 +138,7 @@ func (c *checker) wasHealthy(r *attempt) bool {
 	return r.complete && !during(faults, r.committed, to) && !c.inOutage(r.began, to)
 }
 
-// checkOutcome checks that a due tick ran, was skipped or was reported, unless docs/guarantees.md
-// allows an exception.
+// checkOutcome checks that a due tick ran, was skipped or was reported, unless it has an excuse.
 func (c tickCheck) checkOutcome(excuse func() *excuse) {
 	c.counts.due.Add(1)
 	neverDue := c.wasNeverDue()

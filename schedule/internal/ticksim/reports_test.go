@@ -145,8 +145,8 @@ func (c *checker) isBeyondCatchUp(j jobConfig, id tickID, h *tickLog) bool {
 	return later >= j.catchUp || h.reportedAt.Sub(at) > within-time.Second
 }
 
-// checkUnresolved checks that an unresolved tick has a cause that is stated in docs/limits.md: its
-// reporter failed, most nodes restarted, or no remaining replica can know that it was due.
+// checkUnresolved checks that an unresolved tick has a cause: its reporter failed, most nodes
+// restarted, or no remaining replica can know that it was due.
 func (c *checker) checkUnresolved(id tickID, h *tickLog) {
 	at := time.UnixMilli(id.at)
 	restarted := c.restarted(at, c.reportDeadline(at, h))

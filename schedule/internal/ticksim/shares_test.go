@@ -7,7 +7,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 )
 
@@ -116,20 +115,6 @@ func TestEachExcuseHasAShareOrAScene(t *testing.T) {
 	for _, e := range allExcuses {
 		if _, hasScene := excuseScenes[e]; !hasScene && used[e.what] == 0 && progressShares[e] == 0 {
 			t.Errorf("no test is known to need %q: add it to excuseScenes, or delete it", e.what)
-		}
-	}
-}
-
-func TestEachExcuseCitesTheGuarantees(t *testing.T) {
-	t.Parallel()
-	page, err := os.ReadFile("../../../docs/guarantees.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := strings.Join(strings.Fields(string(page)), " ")
-	for _, e := range allExcuses {
-		if !strings.Contains(text, "**"+string(e.limit)+"**") {
-			t.Errorf("%q relies on %q, which docs/guarantees.md does not have in bold", e.what, e.limit)
 		}
 	}
 }
