@@ -12,7 +12,7 @@ var All = slices.Concat(voteMutants, quorumMutants, memberMutants, guardMutants,
 	countedMutants)
 
 // shortRun limits the lock simulation to 600 fixed schedules. It stops at the first that fails.
-var shortRun = []string{"QUORUMLOCK_SCHEDULES=600", "QUORUMLOCK_SEED=1"}
+var shortRun = []string{"QUORUMLOCK_SEEDS=600", "QUORUMLOCK_SEED=1"}
 
 // moreSeeds is for a fault that the default seeds of the tick simulation do not always reach.
-var moreSeeds = []string{"QUORUMLOCK_TICK_SEEDS=50"}
+var moreSeeds = []string{"QUORUMLOCK_SEEDS=50"}

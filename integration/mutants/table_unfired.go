@@ -29,7 +29,7 @@ var unfiredMutants = []Mutant{
 		New:     "",
 		Package: "./schedule/internal/oracle",
 		Run:     "^TestPrograms$",
-		Env:     []string{"QUORUMLOCK_SEED=1", "QUORUMLOCK_PROGRAMS=20"},
+		Env:     []string{"QUORUMLOCK_SEED=1", "QUORUMLOCK_SEEDS=20"},
 	},
 	{
 		Name:    "a pause counts at the start of an interval, random programs",
@@ -39,7 +39,7 @@ var unfiredMutants = []Mutant{
 		New:     "return t.At",
 		Package: "./schedule/internal/oracle",
 		Run:     "^TestPrograms$",
-		Env:     []string{"QUORUMLOCK_SEED=1", "QUORUMLOCK_PROGRAMS=20"},
+		Env:     []string{"QUORUMLOCK_SEED=1", "QUORUMLOCK_SEEDS=20"},
 	},
 	{
 		Name:    "an unfired tick follows a reported one",

@@ -13,6 +13,17 @@ import (
 	"testing"
 )
 
+// Range returns the seeds that a simulation runs: by default, the usual count from seed 1 on.
+// QUORUMLOCK_SEED sets the first seed, and QUORUMLOCK_SEEDS the count. If only QUORUMLOCK_SEED is
+// set, only that seed runs.
+func Range(tb testing.TB, usual uint64) (first, count uint64) {
+	tb.Helper()
+	if os.Getenv("QUORUMLOCK_SEED") != "" {
+		usual = 1
+	}
+	return Number(tb, "QUORUMLOCK_SEED", 1), Number(tb, "QUORUMLOCK_SEEDS", usual)
+}
+
 // Number returns the value of an environment variable as a number, or fallback if the variable is
 // not set. Any other text fails the test.
 func Number(tb testing.TB, name string, fallback uint64) uint64 {

@@ -31,6 +31,6 @@
 // The program of an even seed is eventful instead, and is only audited. It has crashes, actions
 // during claims, an operator, RepeatUnfinished, jobs of one replica, and careless tasks.
 //
-// QUORUMLOCK_SEED is the first seed, and QUORUMLOCK_PROGRAMS the number of seeds. A failure prints
+// QUORUMLOCK_SEED is the first seed, and QUORUMLOCK_SEEDS the number of seeds. A failure prints
 // its program, and names a file with the trace.
 package oracle

@@ -16,8 +16,7 @@ var fleetSizes = []int{1, 3}
 
 func TestPrograms(t *testing.T) {
 	t.Parallel()
-	first := seeded.Number(t, "QUORUMLOCK_SEED", 1)
-	seeds := seeded.Number(t, "QUORUMLOCK_PROGRAMS", long.Size[uint64](300, 20))
+	first, seeds := seeded.Range(t, long.Size[uint64](300, 20))
 	users := make(map[*allowance][]uint64)
 	var racy []uint64
 	for seed := first; seed < first+seeds; seed++ {

@@ -35,7 +35,7 @@ func TestFailovers(t *testing.T) {
 			return sim.run()
 		})
 		if len(violations) > 0 {
-			t.Errorf("QUORUMLOCK_TICK_SEED=%d: %s", seed, strings.Join(violations, "\n"))
+			t.Errorf("QUORUMLOCK_SEED=%d: %s", seed, strings.Join(violations, "\n"))
 		}
 	}
 }

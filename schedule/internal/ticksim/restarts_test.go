@@ -13,7 +13,7 @@ import (
 
 // TestEmptyRestarts follows one tick of Locker.NewScheduler through restarts in which most or all
 // nodes lose their data. Each seed plays every scene. Odd seeds have one node, and the others three
-// or five. It takes QUORUMLOCK_TICK_SEED and QUORUMLOCK_TICK_SEEDS.
+// or five. It takes QUORUMLOCK_SEED and QUORUMLOCK_SEEDS.
 func TestEmptyRestarts(t *testing.T) {
 	t.Parallel()
 	first, seeds := seedsOf(t, 6)

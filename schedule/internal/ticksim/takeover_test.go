@@ -243,8 +243,7 @@ func TestTakeover(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			counts := make(takeoverCounts)
-			first := seeded.Number(t, "QUORUMLOCK_TICK_SEED", 1)
-			seeds := seeded.Number(t, "QUORUMLOCK_TICK_SEEDS", long.Size[uint64](6, 2))
+			first, seeds := seeded.Range(t, long.Size[uint64](6, 2))
 			for i := range seeds {
 				lines := seeded.Simulate(t, first+i, func(trace *seeded.Trace) []string {
 					plain := newTakeoverScene(kind, first+i, false, trace)

@@ -37,16 +37,7 @@ func runOnDeepStack(m *testing.M, levels int) byte {
 // seedsOf returns which seeds to run. many is their default number, except under -short.
 func seedsOf(t *testing.T, many uint64) (first, seeds uint64) {
 	t.Helper()
-	return seedsOrDefault(t, long.Size(many, 1))
-}
-
-// seedsOrDefault returns the seeds that the environment selects, or else the first many.
-func seedsOrDefault(t *testing.T, many uint64) (first, seeds uint64) {
-	t.Helper()
-	if os.Getenv("QUORUMLOCK_TICK_SEED") != "" {
-		many = 1
-	}
-	return seeded.Number(t, "QUORUMLOCK_TICK_SEED", 1), seeded.Number(t, "QUORUMLOCK_TICK_SEEDS", many)
+	return seeded.Range(t, long.Size(many, 1))
 }
 
 // wholeDays reports whether to simulate whole days instead of 90 minutes.
@@ -55,9 +46,9 @@ func wholeDays() bool { return os.Getenv("QUORUMLOCK_TICK_DAYS") != "" }
 // variables returns the environment variables that select the scenario.
 func (sc *scenario) variables() string {
 	if sc.length > shortLength {
-		return fmt.Sprintf("QUORUMLOCK_TICK_SEED=%d QUORUMLOCK_TICK_DAYS=1", sc.seed)
+		return fmt.Sprintf("QUORUMLOCK_SEED=%d QUORUMLOCK_TICK_DAYS=1", sc.seed)
 	}
-	return fmt.Sprintf("QUORUMLOCK_TICK_SEED=%d", sc.seed)
+	return fmt.Sprintf("QUORUMLOCK_SEED=%d", sc.seed)
 }
 
 // describe returns the parameters of the scenario.
@@ -72,12 +63,9 @@ func (sc *scenario) describe() string {
 }
 
 // TestTicks checks the guarantees under random faults. By default it simulates 90 minutes around
-// both clock changes, with 10 seeds. Environment variables change that:
-//
-//   - QUORUMLOCK_TICK_SEEDS is the number of seeds.
-//   - QUORUMLOCK_TICK_SEED is the only seed or, with QUORUMLOCK_TICK_SEEDS, the first.
-//   - QUORUMLOCK_TICK_DAYS=1 simulates a whole day for each seed. Even and odd seeds have different
-//     clock changes.
+// both clock changes, with 10 seeds. seeded.Range says how to select others.
+// QUORUMLOCK_TICK_DAYS=1 simulates a whole day for each seed. Even and odd seeds then have
+// different clock changes.
 //
 // For many seeds, it is fastest to start one process per core, each with GOMAXPROCS=1.
 func TestTicks(t *testing.T) {
