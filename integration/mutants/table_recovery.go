@@ -159,7 +159,7 @@ var recoveryMutants = []Mutant{
 		Name:    "a missed tick waits for a long Grace, simulated deploys",
 		Rule:    "WithCatchUp keeps its limit if Grace is longer than the interval",
 		File:    "schedule/internal/recovery/scan.go",
-		Old:     "return following[lag-1]",
+		Old:     "return earlierIfSet(end, following[0].Add(lag))",
 		New:     "return end",
 		Package: "./schedule/internal/ticksim",
 		Run:     "^TestDeploys$",

@@ -19,9 +19,12 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/wrapper"
 )
 
-type fleet struct{ *lockertest.Fleet }
+type fleet struct {
+	*lockertest.Fleet
+	lockerOptions []schedule.LockerOption // of the programs that start from now on
+}
 
-func newFleet(t *testing.T, nodes int) *fleet { return &fleet{lockertest.NewFleet(t, nodes)} }
+func newFleet(t *testing.T, nodes int) *fleet { return &fleet{Fleet: lockertest.NewFleet(t, nodes)} }
 
 // withFleet runs a test on three nodes in virtual time, which begins at midnight.
 func withFleet(t *testing.T, test func(*fleet)) {
@@ -42,7 +45,8 @@ func (f *fleet) program(name string, opts ...gocron.SchedulerOption) *program {
 	client, err := f.Nodes.Client(
 		redlock.Config{Identity: name, Logger: slog.New(slog.NewTextHandler(log, nil))})
 	f.Must(err)
-	locker, err := schedule.NewLocker(client, schedule.WithMissed(f.OnMissed))
+	locker, err := schedule.NewLocker(client,
+		append(f.lockerOptions, schedule.WithMissed(f.OnMissed))...)
 	f.Must(err)
 	s, err := locker.NewScheduler(slices.Insert(opts, 0, gocron.WithLocation(time.UTC))...)
 	f.Must(err)

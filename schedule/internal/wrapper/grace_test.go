@@ -307,3 +307,48 @@ func TestAnUnfiredTickFollowsOneThatManualRunsHaveDisplaced(t *testing.T) {
 		f.WantRunsAfter(19*time.Minute, 20*time.Minute)
 	})
 }
+
+func TestAGraceBeyondTheNextTickDelaysNoReport(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		f.lockerOptions = append(f.lockerOptions, schedule.WithGrace(time.Hour))
+		f.stopAllBetween(4, 11, adding(everyFiveMinutes()))
+		f.UntilMinute(12)
+		f.wantFate(schedule.FateMissed, "")
+	})
+}
+
+// The tick of minute 5 is due at minute 8, but another replica could fire it until minute 10, and
+// then claim it until minute 15.
+func TestALongGraceOfAnIntervalEndsWithTheNextInterval(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		f.lockerOptions = append(f.lockerOptions, schedule.WithGrace(time.Hour))
+		f.stopAllBetween(4, 14, adding(gocron.DurationJob(5*time.Minute), f.startAt(3*time.Minute)))
+		f.UntilMinute(14.9)
+		f.WantReports()
+		f.UntilMinute(17)
+		f.wantFate(schedule.FateMissed, "")
+	})
+}
+
+func TestALongGraceDelaysNoCatchUp(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		f.lockerOptions = append(f.lockerOptions, schedule.WithGrace(time.Hour))
+		f.stopAllBetween(4, 11, adding(everyFiveMinutes(), schedule.RepeatUnfinished(true)))
+		f.UntilMinute(13)
+		f.WantRunsAfter(0, 11*time.Minute)
+		f.wantFate(schedule.FateMissed, "")
+	})
+}
+
+func TestALongGraceCoversAClockThatLagsBySeveralTicks(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		const behind = 45 * time.Second
+		f.lockerOptions = append(f.lockerOptions, schedule.WithGrace(5*time.Minute))
+		p := f.program("a", gocron.WithClock(clockAhead{clockwork.NewRealClock(), -behind}))
+		f.Nodes.StepClock(p.Client, -behind)
+		f.UntilMinute(1)
+		p.add(gocron.DurationJob(10*time.Second), 0, schedule.RepeatUnfinished(true))
+		f.UntilMinute(4)
+		f.WantReports()
+	})
+}
