@@ -54,8 +54,8 @@ func ExampleConfig_clusterClient() {
 	})
 	defer cluster.Close()
 	client, err := redlock.New(redlock.Config{
-		Clusters: []*redis.ClusterClient{cluster},
-		Prefix:   "{billing}:",
+		Redis:  []redis.UniversalClient{cluster},
+		Prefix: "{billing}:",
 	})
 	if err != nil {
 		log.Fatal(err)
@@ -142,6 +142,34 @@ func ExampleClient_TryDo() {
 	// web-1: <nil>
 }
 
+// DoAny with Slots is a semaphore. Here two exports may run at a time, and web-1 already runs one,
+// so web-2 gets the other slot. A third caller would wait.
+func ExampleClient_DoAny() {
+	nodes := redlocktest.Start(nil, 3)
+	defer nodes.Close()
+	ctx := context.Background()
+	web1, web2 := exampleClient(nodes, "web-1"), exampleClient(nodes, "web-2")
+	slots := redlock.Slots("export", 2)
+	busy, err := web1.Lock(ctx, slots[0])
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer busy.Unlock(ctx)
+	fmt.Println("web-1 has", busy.Name())
+
+	err = web2.DoAny(ctx, slots, func(ctx context.Context, slot *redlock.Lock) error {
+		fmt.Println("web-2 has", slot.Name())
+		return ctx.Err() // ctx ends if the slot is lost
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	// Output:
+	// web-1 has export
+	// web-2 has export#2
+}
+
 // TryLock does not wait. Its errors distinguish a held lock from failing nodes.
 func ExampleClient_TryLock() {
 	nodes := redlocktest.Start(nil, 3)
@@ -201,7 +229,8 @@ func ExampleLock_Token() {
 	// web-1: rejected
 }
 
-// Detach and Resume pass a held lock to another process, for example across a restart.
+// Detach and Resume pass a held lock to another process, for example across a restart. Use each
+// handle only once: if a queue can deliver it twice, drop the second delivery.
 func ExampleLock_Detach() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()

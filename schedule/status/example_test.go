@@ -138,3 +138,44 @@ func ExampleForLocker() {
 	fmt.Println(w.Code, regexp.MustCompile(`every [^<]+`).FindString(w.Body.String()))
 	// Output: 200 every day at 03:00
 }
+
+// With an Elector, the handlers show the leader and the nodes. Serve them on every replica.
+func ExampleForElector() {
+	nodes := redlocktest.Start(nil, 3) // in a service: redlock.New with the addresses of your nodes
+	defer nodes.Close()
+	client, err := nodes.Client(redlock.Config{NodeTimeout: 2 * time.Second})
+	if err != nil {
+		log.Fatal(err)
+	}
+	elector, err := schedule.NewElector(client, "cron")
+	if err != nil {
+		log.Fatal(err)
+	}
+	scheduler, err := gocron.NewScheduler(gocron.WithDistributedElector(elector),
+		gocron.WithLocation(time.UTC))
+	if err != nil {
+		log.Fatal(err)
+	}
+	ran, done := context.WithCancel(context.Background())
+	defer done()
+	_, err = scheduler.NewJob(gocron.CronJob("* * * * * *", true), gocron.NewTask(func() { done() }))
+	if err != nil {
+		log.Fatal(err)
+	}
+	scheduler.Start()
+	defer scheduler.Shutdown()
+	defer elector.Close() // runs before Shutdown
+
+	handlers := status.ForElector(elector)
+	mux := http.NewServeMux()
+	mux.Handle("/leader", handlers.Page())
+	mux.Handle("/metrics", handlers.Metrics())
+	mux.Handle("/healthz", handlers.Health())
+
+	// A service would pass mux to its http.Server. This example prints a metric after the first run.
+	<-ran.Done()
+	w := httptest.NewRecorder()
+	mux.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	fmt.Println(regexp.MustCompile(`quorumlock_election_leading\{.+`).FindString(w.Body.String()))
+	// Output: quorumlock_election_leading{quorumlock_election_name="cron"} 1
+}
