@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,24 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 )
 
-// TestMain makes garbage collection less frequent, because a simulation has a small heap and mostly
-// short-lived allocations.
-func TestMain(m *testing.M) {
-	debug.SetGCPercent(400)
-	runOnDeepStack(m, 64)
-}
-
-// runOnDeepStack runs the tests with 64 KiB of stack in use for each level. The runtime starts
-// goroutines with the average stack size, so the many short-lived ones then need not grow theirs.
-func runOnDeepStack(m *testing.M, levels int) byte {
-	var frame [64 << 10]byte
-	if levels == 0 {
-		m.Run()
-	} else {
-		frame[levels] = runOnDeepStack(m, levels-1)
-	}
-	return frame[levels/2]
-}
+func TestMain(m *testing.M) { seeded.Main(m) }
 
 // seedsOf returns which seeds to run. many is their default number, except under -short.
 func seedsOf(t *testing.T, many uint64) (first, seeds uint64) {
