@@ -7,7 +7,8 @@ import "time"
 // The callbacks run synchronously and concurrently, some on goroutines that also deliver the nodes'
 // answers. They must return quickly and must not call the client. A slow callback delays other
 // calls but never hides a loss, because the context of a lost lock ends before any callback runs. A
-// panic in a callback ends the process, or reaches the caller of the method that caused it.
+// panic in a callback ends the process, or reaches the caller of the method that caused it. If that
+// method was taking locks, it releases them without another callback.
 //
 // If a node fails and recovers more than five times in quick succession, Node gets only its last
 // failure and recovery of every 10 s, as the log does.
