@@ -68,7 +68,7 @@ func (g *Guard) retryCalls(
 	}
 	err := g.execGuarded(ctx, &subset, id)
 	for k, i := range indexes {
-		// A void call has set its key. It stays void, and so gets a release, unless it wins a vote.
+		// A void call has set its key. It stays void unless it wins a vote.
 		if !batch.Calls[i].Void || err == nil && succeeded(&subset.Calls[k]) {
 			batch.Calls[i] = subset.Calls[k]
 		}
