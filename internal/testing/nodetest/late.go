@@ -80,6 +80,15 @@ var lateCases = []testCase{
 		f.commitState("ql1:me/2", "2000", "2", longToken, script.Conflict)
 		f.commitState("ql1:me/2", "1000", "2", longToken, script.Done)
 	}},
+	{"a late commit reopens no tick that was dropped", func(f *fixture) {
+		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
+		f.Data.SetHash(f.keys.Hash, map[string]string{"low": "2000", "t1000": "1 try ql1:me/0"}, week)
+		for _, state := range []string{script.StateOnce, script.StateTry} {
+			f.commitState("ql1:me/1", "2000", state, longToken, script.Conflict)
+			f.commitState("ql1:me/1", "1000", state, longToken, script.Done)
+			f.commitState("ql1:me/1", "3000", state, longToken, script.Done)
+		}
+	}},
 	{"a lost tick keeps its last attempt and gets no further one", func(f *fixture) {
 		f.Data.Set(f.keys.Lock, "ql1:me/2", time.Minute)
 		f.commitState("ql1:me/2", "1000", "2", longToken, script.Done)
