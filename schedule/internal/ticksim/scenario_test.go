@@ -46,6 +46,7 @@ type scenario struct {
 	waiting   bool          // ticks wait for long runs; see wait_test.go
 	onLocker  bool          // the replicas use Locker.NewScheduler; see locker_test.go
 	evicts    string        // the nodes' maxmemory-policy, if they evict; see eviction_test.go
+	replays   bool          // late copies and older snapshots; see replays_test.go
 	slow      slowness      // the only fault, if it is set; see slow_test.go
 	mix       *mix          // replaces the jobs and faults, if it is set; see progress_test.go
 	restarts  *restartScene // likewise; see restarts_test.go
@@ -84,6 +85,9 @@ func newScenario(seed uint64, noon time.Time) *scenario {
 func (sc *scenario) shorten() {
 	sc.start, sc.length = sc.start.Add(13*time.Hour+15*time.Minute), shortLength
 }
+
+// keepsRecords reports whether the nodes keep enough records to explain each tick.
+func (sc *scenario) keepsRecords() bool { return sc.evicts == "" && !sc.replays }
 
 // faultInterval scales the time between two faults. Actions take only seconds, so they need more
 // faults to coincide with one.
