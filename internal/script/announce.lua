@@ -1,5 +1,8 @@
 -- announce: stores a job's schedule, and lists the job.
 --
+-- A late copy can restore an old schedule until the next refresh. It deletes no record, and
+-- shortens no TTL.
+--
 -- KEYS  1 hash with the fencing counter and the ticks  2 the list of jobs
 -- ARGV  1 '' always announces the job. '?' is a refresh: it announces the job only if the hash has
 --         a different schedule or none, and otherwise costs one read.

@@ -31,7 +31,8 @@
 // Comments are part of a script's text and of its SHA. Nothing stored depends on the SHA, and each
 // release loads its own scripts. So an edit costs only one EVAL of the new text on each server.
 //
-// Every script must be idempotent, because an application's own client may repeat a command.
+// Every script must be idempotent, because an application's own client may repeat a command. A copy
+// can also arrive much later, so the header of each script that writes says what it can do then.
 //
 // Scripts keep fencing tokens as strings where they can, because Lua converts numbers to text
 // slowly, and rounds those with 16 digits.

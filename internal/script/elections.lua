@@ -1,6 +1,8 @@
 -- elections: adds an election to this node's list, which jobs.lua reads. It grants nothing, so it
 -- ignores a write that the node refuses.
 --
+-- A late copy only keeps an election listed for longer.
+--
 -- KEYS  1 the list of elections (sorted set), scored by when each was last announced, ms
 -- ARGV  1 the name of the election  2 how long an election stays listed, ms
 --

@@ -2,6 +2,8 @@
 -- the first and the last of their scheduled times, and its expiry, all in ms. A hold that is still
 -- in force is widened, because several operators may be at work.
 --
+-- A late copy only keeps more history.
+--
 -- Only a tick's record lets two operators agree on one rerun. Safety does not depend on the hold: a
 -- tick whose record is gone is not rerun.
 --

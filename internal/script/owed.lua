@@ -2,6 +2,8 @@
 -- has an OwedReport, and the newest on any node counts. The field givenup has a GivenUp for each
 -- call of Skip.
 --
+-- A late copy can show an old report. The checkpoint alone decides which ticks run.
+--
 -- KEYS  1 hash with the fencing counter and the ticks
 -- ARGV  1 the field: 'owed' is replaced; 'givenup' gets a new first line, and keeps 8 KiB of lines
 --       2 the value or line

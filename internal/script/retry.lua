@@ -1,6 +1,8 @@
 -- retry: stores the last failed call of a run in the field r<time>, unless the tick has a result or
 -- belongs to a later claim. result.lua deletes the field.
 --
+-- A late copy can show an earlier call until the next write. It starts no run.
+--
 -- It is not stored as a run result, which earlier releases would take for the end of the run.
 --
 -- KEYS  1 hash with the fencing counter and the ticks

@@ -2,6 +2,8 @@
 -- more than a history holds. The field unrecorded has the last such tick, so that a repeated call
 -- counts nothing.
 --
+-- A late copy counts nothing either, because that field never falls.
+--
 -- KEYS  1 hash with the fencing counter and the ticks
 -- ARGV  1 a line of that field  2 the time from its last tick to the next, ms
 --
