@@ -3,7 +3,6 @@ package sim
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
@@ -57,8 +56,8 @@ func (c *caller) call(what string, f func(context.Context) error) error {
 	if !ok {
 		return err
 	}
-	if c.Scene == HotName && c.blamesRedis(round, limit) {
-		c.checker.violation("%s: %s blames healthy nodes: %v", c.actorID, what, err)
+	if c.Scene == HotName && errors.Is(round, redlock.ErrNoQuorum) {
+		c.judgeBlame(what, round, limit)
 	}
 	for _, e := range round.Errs {
 		if redisnode.HasCode(e.Err, "NOSCRIPT") {
@@ -67,23 +66,6 @@ func (c *caller) call(what string, f func(context.Context) error) error {
 	}
 	return err
 }
-
-// blamesRedis reports whether an error is ErrNoQuorum, other than for the documented causes that
-// need no failing node: a deadline that leaves too little time, and split votes.
-func (c *caller) blamesRedis(e *redlock.RoundError, limit time.Duration) bool {
-	isKept := slices.ContainsFunc(c.kept, func(l *redlock.Lock) bool { return l.Name() == e.Name })
-	canSplit := e.Op == "lock" && c.Nodes > 1 && !isKept && e.Name != c.ownName()
-	needed := ampleTrips * c.trip()
-	if canSplit {
-		needed = ampleSplitTrips * c.trip()
-	}
-	hurried := errors.Is(e, context.DeadlineExceeded) && (limit < needed || e.Name == c.lateName)
-	split := canSplit && e.Holder != "" && len(e.Errs) == 0
-	return errors.Is(e, redlock.ErrNoQuorum) && !hurried && !split
-}
-
-// ownName returns a name that no other call uses.
-func (c *caller) ownName() string { return "only-" + c.actorID }
 
 // options returns random options, none of which ends a lock before its caller does.
 func (c *caller) options() []redlock.LockOption {

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/quorumlock/quorumlock/internal/testing/long"
-	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 )
 
 // dataLossScenario returns the scenario of a seed, with data loss.
@@ -19,13 +18,7 @@ func dataLossScenario(seed uint64) *Scenario {
 
 // Whatever data the nodes lose, no two clients hold the same lock, and fencing tokens increase.
 func TestSchedulesWithDataLoss(t *testing.T) {
-	if seed := seeded.Number(t, "QUORUMLOCK_REPEAT", 0); seed != 0 {
-		runScenarios(t, 100, func(uint64) *Scenario { return dataLossScenario(seed) })
-		return
-	}
-	n := seeded.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](200, 10))
-	first := seeded.Number(t, "QUORUMLOCK_SEED", 1)
-	runScenarios(t, n, func(i uint64) *Scenario { return dataLossScenario(first + i) })
+	runScenarios(t, long.Size[uint64](200, 10), dataLossScenario)
 }
 
 // Without the restart guard, the same scenarios find two holders. This shows that they really test

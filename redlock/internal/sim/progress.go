@@ -69,8 +69,9 @@ func (cl *cluster) runContest() {
 	for i := range cl.clients {
 		contenders = append(contenders, c.enter(i))
 	}
-	var faults sync.WaitGroup
-	faults.Go(func() {
+	var others sync.WaitGroup
+	others.Go(cl.checkPeriodically)
+	others.Go(func() {
 		time.Sleep(time.Until(second.Add(cl.Conditions.Onset)))
 		cl.Conditions.Worsen(cl.rand(faultStream), cl.nodes, cl.checker.trace, cl.done)
 	})
@@ -84,7 +85,7 @@ func (cl *cluster) runContest() {
 		p.stop()
 	}
 	close(cl.done)
-	faults.Wait()
+	others.Wait()
 	time.Sleep(time.Minute) // until all messages have arrived
 	for name, n := range c.winners {
 		switch {

@@ -11,7 +11,6 @@ import (
 // hotName has several calls for a name in each round trip, on healthy nodes. No call may blame
 // Redis, and no lock may be won without a caller that releases it.
 func (s *stage) hotName() {
-	s.checker.requireKeysOn(s.nodes)
 	s.keep(s.rand.IntN(s.Names + 1))
 	time.Sleep(upTo(s.rand, s.TTL/3)) // so that a renewal can fall among the calls
 	trips := time.Duration(s.Events / pick(s.rand, 2, 5, 50))
@@ -48,6 +47,7 @@ func (s *stage) oldPrimary() {
 // failOver moves the address of node i to a promoted server. All clients but the holder reconnect.
 func (s *stage) failOver(i int) {
 	promoted := s.nodes[i].FailOver()
+	s.checker.cover.voters[i].failOver(promoted)
 	promoted.FlushScripts()
 	promoted.OnExecuted(s.onExecuted)
 	s.setLatency(promoted)
@@ -74,7 +74,6 @@ func (s *stage) breakBatches(n *fakenode.Node) {
 // sharedServer lets an address lead to another node's server for a while, twice. Meanwhile up to a
 // minority of the other addresses fails. Each valid lock must be on a majority of the servers.
 func (s *stage) sharedServer() {
-	s.checker.requireKeysOn(s.nodes)
 	s.keep(s.rand.IntN(s.Names + 1))
 	s.besiege(3 * s.TTL)
 	s.serve(3*s.TTL, pick(s.rand, allCalls...))
@@ -114,14 +113,10 @@ func (s *stage) breakLinks(c *client, nodes []int) {
 	}
 }
 
-// restartPause is how long a node has voted before the next one stops. docs/redis.md advises one
-// MaxTTL. With a long TTL this pause is shorter, so the keys must return before the next renewal.
-const restartPause = 10 * time.Second
-
 // rollingRestart restarts all nodes, one at a time. The kept locks must stay on a majority.
 func (s *stage) rollingRestart() {
 	s.keep(s.Names)
-	length := time.Duration(s.Nodes) * (s.TTL + restartPause)
+	length := time.Duration(s.Nodes) * 2 * s.TTL
 	if s.rand.IntN(2) == 0 {
 		s.besiege(length)
 	}
@@ -139,7 +134,7 @@ func (s *stage) rollingRestart() {
 		n.Faults().Down(false)
 		s.recordFault(n.Name() + " restarts")
 		s.awaitVote(i)
-		time.Sleep(restartPause)
+		time.Sleep(s.TTL) // for the repairs; a contender's brief key can refuse the first
 	}
 }
 
@@ -158,7 +153,6 @@ func (s *stage) awaitVote(i int) {
 // brokenLink cuts each client off from its own minority of the nodes. A client may then see only a
 // minority of another client's keys, and must not conclude that the lock is free.
 func (s *stage) brokenLink() {
-	s.checker.requireKeysOn(s.nodes)
 	for _, c := range s.clients {
 		s.breakLinks(c, s.rand.Perm(s.Nodes)[:pick(s.rand, 1, s.Nodes/2)])
 	}

@@ -26,7 +26,7 @@ type traffic struct {
 
 // add records a command of a node, if it is an acquire.
 func (t *traffic) add(node int, e fakenode.Executed) {
-	at := slices.IndexFunc(e.Args, func(arg string) bool { return vote.Identity(arg) != arg })
+	at := slices.IndexFunc(e.Args, isOwnerToken)
 	if e.Script != "acquire" || at < 0 {
 		return
 	}

@@ -1,0 +1,68 @@
+package sim
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/nodetest"
+)
+
+const rivalToken = "ql1:rival/1"
+
+// A rival is an imagined client that wants one name. It runs the real scripts, on forks of the
+// nodes. Its clock is far behind, so it gets the smallest fencing token that a node can issue.
+type rival struct {
+	keys    nodetest.Keys
+	ttl     time.Duration
+	guarded bool
+}
+
+// fork copies what a server knows about the name.
+func (r rival) fork(n *fakenode.Node) fakenode.Fork {
+	return n.Fork(r.keys.Lock, r.keys.Hash, r.keys.Node)
+}
+
+// admit shows a new dataset to the restart guard, which usually starts a quarantine.
+func (r rival) admit(f fakenode.Fork) {
+	if id, _ := f.HGet(r.keys.Node, "id"); r.guarded && id != f.ReplicationID() {
+		dataset := nodetest.Dataset{Identity: f.ReplicationID(), Process: f.Process()}
+		succeeds(f, nodetest.Admit(r.keys, r.ttl, 0, "", dataset))
+	}
+}
+
+// acquires reports whether the fork grants the name.
+func (r rival) acquires(f fakenode.Fork) bool {
+	acquire := nodetest.Acquire{Keys: r.keys, Token: rivalToken, TTL: r.ttl, MaxTTL: r.ttl,
+		Proposed: 1, FloorAge: unharmed, CounterTTL: unharmed}
+	if r.guarded {
+		acquire.Identity = f.ReplicationID()
+	}
+	r.admit(f)
+	return succeeds(f, acquire.Command())
+}
+
+// resumes reports whether the fork accepts the handle of an owner token.
+func (r rival) resumes(f fakenode.Fork, owner string) bool {
+	return succeeds(f, nodetest.Swap(r.keys, owner, rivalToken, r.ttl, unharmed))
+}
+
+// counter returns the fork's fencing counter, or 0 if it has none.
+func (r rival) counter(f fakenode.Fork) uint64 {
+	text, _ := f.HGet(r.keys.Hash, "token")
+	counter, _ := strconv.ParseUint(text, 10, 64)
+	return counter
+}
+
+// succeeds runs a command of the rival. An error must not pass for a refusal, or a change of a
+// script's arguments would silently turn the checks off.
+func succeeds(f fakenode.Fork, c *redisnode.Command) bool {
+	reply, err := f.Run(fakenode.RequestOf(c))
+	if err != nil && !redisnode.HasCode(err, "READONLY") {
+		panic(fmt.Sprintf("the rival's %s on %s: %v", c.Script.Name, f.Name(), err))
+	}
+	return err == nil && reply[0] == script.Done
+}
