@@ -16,8 +16,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// A version is a released commit whose replicas may run beside new ones. .ci/test has the same
-// list.
+// A version is a released commit whose replicas may run beside new ones.
 type version struct {
 	commit     string
 	hasOptions bool // it supports catch-up and attempts, which testdata/replica/options.go uses
