@@ -1,9 +1,20 @@
 // Package oracle checks that a gocron program keeps its meaning under Locker.NewScheduler, and that
 // the product tells the truth about it. The package has only tests.
 //
-// TestPrograms draws a program from each seed: a scheduler's options, a few jobs, and actions such
-// as Update, RunNow or a deploy. It runs the program in virtual time beside a healthy Redis, with
-// one and with three replicas.
+// A test draws a program from each seed: a scheduler's options, a few jobs, and actions such as
+// Update, RunNow or a deploy. It runs the program in virtual time beside a healthy Redis, with one
+// and with three replicas. The nightly run has three such tests:
+//
+//	Test                  Seeds       Programs  Rules
+//	TestPrograms          1 to 3,000  any       the audit and the comparison
+//	TestSafety            new         any       only safety, without allowances
+//	TestOrdinaryPrograms  new         ordinary  the audit
+//
+// Safety means no second start, overlap, run in a pause, double report, false report of a miss,
+// panic or blocked goroutine. ordinary_test.go says which programs are ordinary.
+//
+// The other rules do not model each race between rare options, so new seeds of TestPrograms would
+// raise false alarms. The price is that a rare lost tick under such options can go unfound.
 //
 // # The audit
 //
@@ -31,6 +42,22 @@
 // The program of an even seed is eventful instead, and is only audited. It has crashes, actions
 // during claims, an operator, RepeatUnfinished, jobs of one replica, and careless tasks.
 //
-// QUORUMLOCK_SEED is the first seed, and QUORUMLOCK_SEEDS the number of seeds. A failure prints
-// its program, and names a file with the trace.
+// # After a failure
+//
+// A failure prints its program, and names a file with the trace. QUORUMLOCK_SEED repeats a seed.
+// Add no allowance. Correct the product or the rule, or, only for TestPrograms, list the seed in
+// skippedSeeds. These rare cases are known to break a rule, although not one of safety:
+//
+//   - An Update during a claim costs the tick of an unaligned interval, or of a job whose start
+//     time it drops.
+//   - A rerun of the previous tick prevents a late start, if it begins after this tick was due.
+//   - The second tick of an unaligned interval starts late although the first was missed, because
+//     the first interval began before the nodes had the schedule.
+//   - A call stays in the queue of a limit from StopJobs to Start. It then takes a tick that was
+//     due in between, with limited runs even after its Grace.
+//   - A job is removed and added again within Grace, and starts a tick that was due in between.
+//   - Cancel or Rerun meets a tick whose claimant has died, or a task ignores Cancel and then fails.
+//   - A listener skips a repeat.
+//   - The program ends before a crash in an unaligned interval is reported.
+//   - Later ticks and manual runs push a tick out of the history.
 package oracle

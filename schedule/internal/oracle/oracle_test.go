@@ -11,12 +11,41 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 )
 
+func TestMain(m *testing.M) { seeded.Main(m) }
+
 // fleetSizes lists the numbers of replicas on which each program runs.
 var fleetSizes = []int{1, 3}
 
+// skippedSeeds lists the seeds of TestPrograms that meet a gap of the rules, each with its
+// diagnosis. The rules of safety still apply to them.
+var skippedSeeds = map[uint64]string{}
+
 func TestPrograms(t *testing.T) {
 	t.Parallel()
-	first, seeds := seeded.Range(t, long.Size[uint64](300, 20))
+	checkSeeds(t, long.Size[uint64](300, 20), func(seed uint64, replicas int) *trial {
+		trial := newTrial(draw(seed), replicas)
+		trial.safetyOnly = skippedSeeds[seed] != ""
+		return trial
+	})
+}
+
+func TestSafety(t *testing.T) {
+	t.Parallel()
+	checkSeeds(t, 2, func(seed uint64, replicas int) *trial { // TestPrograms covers the first seeds
+		return &trial{program: draw(seed), replicas: replicas, safetyOnly: true}
+	})
+}
+
+func TestOrdinaryPrograms(t *testing.T) {
+	t.Parallel()
+	checkSeeds(t, long.Size[uint64](50, 3), func(seed uint64, replicas int) *trial {
+		return newTrial(drawOrdinary(seed), replicas)
+	})
+}
+
+// checkSeeds runs a trial for each seed and fleet size, and limits the shares of rare races.
+func checkSeeds(t *testing.T, usualCount uint64, trialOf func(seed uint64, replicas int) *trial) {
+	first, seeds := seeded.Range(t, usualCount)
 	users := make(map[*allowance][]uint64)
 	var racy []uint64
 	for seed := first; seed < first+seeds; seed++ {
@@ -24,7 +53,7 @@ func TestPrograms(t *testing.T) {
 		isRacy := false
 		for _, replicas := range fleetSizes {
 			t.Run(fmt.Sprintf("seed=%d/replicas=%d", seed, replicas), func(t *testing.T) {
-				trial := newTrial(seed, replicas)
+				trial := trialOf(seed, replicas)
 				checkTrial(t, seed, trial)
 				isRacy = isRacy || !t.Failed() && len(trial.mismatches) > 0
 				maps.Copy(used, trial.used)
@@ -38,7 +67,9 @@ func TestPrograms(t *testing.T) {
 		}
 	}
 	for _, a := range allowances {
-		checkShare(t, a, users[a], seeds)
+		if len(users[a]) > 0 {
+			checkShare(t, a, users[a], seeds)
+		}
 	}
 	if limit := seeded.Cap(racyShare, seeds); len(racy) > limit {
 		t.Errorf("the seeds %v match only a later run of plain gocron, want at most %d", racy, limit)
@@ -83,7 +114,7 @@ func TestEachAllowanceIsNeeded(t *testing.T) {
 	for i, a := range allowances {
 		others, needed := slices.Delete(slices.Clone(allowances), i, i+1), false
 		for run := 0; run < runs && !needed && !t.Failed(); run++ {
-			trial := newTrial(a.seed, fleetSizes[run%len(fleetSizes)])
+			trial := newTrial(draw(a.seed), fleetSizes[run%len(fleetSizes)])
 			trial.granted = append(others, a)
 			checkTrial(t, a.seed, trial)
 			needed = trial.used[a]
@@ -94,11 +125,22 @@ func TestEachAllowanceIsNeeded(t *testing.T) {
 	}
 }
 
+func TestNothingExcusesASecondStart(t *testing.T) {
+	t.Parallel()
+	always := allow(runsTwice, func(*audit, *tick) bool { return true }, 0)
+	a := &audit{trial: &trial{safetyOnly: true, granted: []*allowance{always}}}
+	finished := run{version: &version{process: &process{}}, ending: returned}
+	a.checkStarts(&tick{runs: []run{finished, finished}}) // it was also never due
+	if len(a.violations) != 1 || !strings.Contains(a.violations[0], string(runsTwice)) {
+		t.Errorf("got %q, want only %q", a.violations, runsTwice)
+	}
+}
+
 func TestAnotherReferenceExcusesOnlyPlainGocron(t *testing.T) {
 	t.Parallel()
 	long.Test(t)
 	const seed = 1
-	trial, extra := newTrial(seed, 1), event{class: ofCall, text: "only one side has it"}
+	trial, extra := newTrial(draw(seed), 1), event{class: ofCall, text: "only one side has it"}
 	checkTrial(t, seed, trial)
 	trial.want.events[extra]++
 	if len(trial.compare()) == 0 || !trial.matchesAnotherReference(t, seed) {
@@ -129,7 +171,7 @@ func TestEachDifferenceIsNeeded(t *testing.T) {
 // passes reports whether a program shows only the allowed differences. A panic fails the test.
 func passes(t *testing.T, seed uint64, allowed []difference) (ok bool) {
 	failures := seeded.Simulate(t, seed, func(trace *seeded.Trace) []string {
-		trial := newTrial(seed, 3)
+		trial := newTrial(draw(seed), 3)
 		trial.allowed = allowed
 		ok = len(trial.run(trace)) == 0
 		return nil

@@ -41,6 +41,9 @@ const (
 	wrongHistory  fault = "stored wrongly"
 )
 
+// safetyFaults are wrong in any program. Their rules need no model of gocron's queues.
+var safetyFaults = []fault{runsTwice, overlaps, runsInPause, reportedTwice, falseMiss}
+
 // check applies all rules, and returns the violations.
 func (a *audit) check() []string {
 	for _, k := range a.ticks {
