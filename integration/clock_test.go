@@ -13,7 +13,7 @@ import (
 
 func TestLockSurvivesClockStepsOnAMinority(t *testing.T) {
 	t.Parallel()
-	for _, step := range []time.Duration{time.Hour, -5 * time.Second} {
+	for _, step := range []time.Duration{time.Hour, -ttl - 2*time.Second} {
 		t.Run(fmt.Sprint(step), func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, 5, WithClock())
@@ -49,7 +49,7 @@ func TestAMajorityWithClocksSteppedForwardEndsTheLock(t *testing.T) {
 	f := newFixture(t, 5, WithClock())
 	// Use a long TTL, so that no renewal falls between two of the steps. Such a renewal would still
 	// find a majority, and repair the key on the other nodes.
-	const long = 4 * ttl
+	const long = 2 * ttl
 	a, b := f.admittedClient(redlock.Config{TTL: long}), f.newClient(redlock.Config{TTL: long})
 	first := f.mustTryLock(a, "k")
 	each(f, 3, f.Nodes, func(n *Node) error { return n.StepClock(time.Hour) })
@@ -87,8 +87,8 @@ func TestRestartWithAWrongClockAllowsNoSecondHolder(t *testing.T) {
 		t.Run(fmt.Sprint(step), func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, 3, WithClock(), persistent)
-			// Each renewal needs both other nodes. With the usual TTL, a stall of 2 s would end the lock.
-			cfg := redlock.Config{TTL: 3 * ttl}
+			// Each renewal needs both other nodes, so the lock gets more time.
+			cfg := redlock.Config{TTL: ttl * 3 / 2}
 			a, b := f.admittedClient(cfg), f.newClient(cfg)
 			contested := f.startContest(a, "k")
 			n := f.Nodes[0]

@@ -115,8 +115,8 @@ func TestPowerFailureBlocksLocksForMaxTTL(t *testing.T) {
 func TestLockSurvivesARollingRestart(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 3)
-	// Each renewal needs both other nodes. With the usual TTL, a stall of 2 s would end the lock.
-	cfg := redlock.Config{TTL: 3 * ttl}
+	// Each renewal needs both other nodes, so the lock gets more time.
+	cfg := redlock.Config{TTL: ttl * 3 / 2}
 	a, b := f.admittedClient(cfg), f.newClient(cfg)
 	contested := f.startContest(a, "k")
 	for i, n := range f.Nodes {

@@ -20,8 +20,9 @@ import (
 // These tests run in real time. Timeouts are therefore long enough for a busy machine, and tests
 // wait for events with a deadline instead of sleeping.
 
-// ttl is the default TTL in these tests. A node may take a quarter of it to answer.
-const ttl = 3 * time.Second
+// ttl is the default TTL in these tests. A node may take a quarter of it to answer. A lock
+// outlasts a stall of about half its TTL, and a busy machine stalls for up to 2 s.
+const ttl = 6 * time.Second
 
 // settleTimeout limits a wait for nodes that have no fault. A busy machine can make all their
 // answers late for more than 20 s.

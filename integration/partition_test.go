@@ -52,7 +52,7 @@ func TestLockSurvivesAPartitionFromAMinority(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, 5)
-			try := f.surviveOutage(minorityOutage{ttl: 3 * ttl, otherLocks: 20,
+			try := f.surviveOutage(minorityOutage{ttl: ttl * 3 / 2, otherLocks: 20,
 				begin: func(holder Proxies) { each(f, 2, holder, cut) },
 				end:   func(holder Proxies) { each(f, 2, holder, (*Proxy).Heal) }})
 			try.retryWhileLate(try.lock.Extend)
@@ -98,12 +98,12 @@ func TestLockSurvivesDroppedConnections(t *testing.T) {
 	f := newFixture(t, 5)
 	// This lock outlasts a stall of 3 s. Each renewal follows a drop, and the drops go on for more
 	// than two validities.
-	cfg := redlock.Config{TTL: 5 * time.Second, RenewEvery: ttl / 3}
+	cfg := redlock.Config{TTL: 5 * time.Second, RenewEvery: time.Second}
 	a, b := f.admittedClient(cfg), f.newClient(cfg)
 	contested := f.startContest(a, "k")
 	for range 12 {
 		each(f, 5, f.Nodes, func(n *Node) error { return n.Drop() })
-		if contested.contenderWins(f, b, ttl/4) {
+		if contested.contenderWins(f, b, cfg.RenewEvery*3/4) {
 			t.Fatal("the contender got the lock")
 		}
 	}
