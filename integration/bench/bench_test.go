@@ -26,10 +26,8 @@ func TestSuitesPrintTheirTables(t *testing.T) {
 		"handoff":  {run{rounds: 1, duration: moment, only: "1+1"}, "1+1, 1-20 ms bsm/redislock"},
 		"hot":      {run{duration: moment, only: " 100/s"}, "TryLock, 100/s quorumlock 2 "},
 		"election": {run{rounds: 5}, "20 quorumlock 0 0"},
-		"tick":     {run{replicas: 1, duration: 5 * time.Second}, "messages/tick 1"},
 		"burst":    {run{rounds: 1, jobs: 3, only: "1 ms"}, "3 jobs, 1 ms Scheduler 3"},
 		"idle":     {run{duration: moment}, "service, with scrapes and RepeatUnfinished"},
-		"fleet":    {run{replicas: 2, jobs: 3, duration: time.Second}, "CPU/tick of a node 1"},
 	} {
 		t.Run(suite, func(t *testing.T) {
 			t.Parallel()
@@ -48,7 +46,7 @@ func TestBadFlagsAreNamed(t *testing.T) {
 	t.Parallel()
 	for want, err := range map[string]error{
 		`unknown suite "lock": use locks`: new(run).measure(t.Context(), "lock", nil, nil),
-		"must not be negative":            (&run{jobs: -1}).measure(t.Context(), "fleet", nil, nil),
+		"must not be negative":            (&run{jobs: -1}).measure(t.Context(), "burst", nil, nil),
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
@@ -56,14 +54,14 @@ func TestBadFlagsAreNamed(t *testing.T) {
 	}
 }
 
-func TestRunsAreCountedByTickAndReplica(t *testing.T) {
+func TestRunsAreCountedByTick(t *testing.T) {
 	t.Parallel()
-	runs := newRunTally(3, 3)
-	runs.add(0, schedule.Tick{Job: "a"})
-	runs.add(0, schedule.Tick{Job: "b"})
-	runs.add(1, schedule.Tick{Job: "a"})
-	if s := runs.summary(); s.runs != 3 || s.missing != 1 || s.repeated != 1 || s.maxRuns != 2 {
-		t.Errorf("got %+v, want 3 runs, 1 missing, 1 repeated, and 2 on one replica", s)
+	runs := newRunTally(3)
+	runs.add(schedule.Tick{Job: "a"})
+	runs.add(schedule.Tick{Job: "b"})
+	runs.add(schedule.Tick{Job: "a"})
+	if s := runs.summary(); s.missing != 1 || s.repeated != 1 {
+		t.Errorf("got %+v, want 1 missing and 1 repeated", s)
 	}
 }
 

@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
@@ -55,13 +53,6 @@ func (c commandStats) sent(plain []string) int64 {
 		}
 	}
 	return n + c["info"] // one HGET for each INFO
-}
-
-var cpuFields = regexp.MustCompile(`used_cpu_(?:sys|user):(\d+\.\d+)`)
-
-// cpuTimeIn returns the CPU time that a server has used since its start, from its INFO.
-func cpuTimeIn(info string) time.Duration {
-	return time.Duration(sumField(cpuFields, info) * float64(time.Second))
 }
 
 // resetCommandStats resets the nodes' command counters.

@@ -141,7 +141,8 @@ func (s *electorService) addReplica(
 		return nil, errors.Join(err, client.Close())
 	}
 	stop = func() error { return errors.Join(elector.Close(), scheduler.Shutdown(), client.Close()) }
-	when := gocron.CronJob(fleetCase{period: electorPeriod}.crontab(s.first, 0), true)
+	period := int(electorPeriod / time.Second)
+	when := gocron.CronJob(fmt.Sprintf("%d-59/%d * * * * *", s.first.Second()%period, period), true)
 	if _, err := scheduler.NewJob(when, gocron.NewTask(func() { s.record(rdb) })); err != nil {
 		return nil, errors.Join(err, stop())
 	}
@@ -158,4 +159,12 @@ func (s *electorService) record(rdb *redis.Client) {
 	if tick := since / electorPeriod; since >= 0 && tick <= electorTicks {
 		s.delays[tick] = append(s.delays[tick], since%electorPeriod)
 	}
+}
+
+// checkRepeats returns an error unless the number of repeated ticks is zero.
+func checkRepeats(n int) error {
+	if n > 0 {
+		return fmt.Errorf("%d ticks ran twice", n)
+	}
+	return nil
 }

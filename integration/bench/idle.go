@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"regexp"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -14,6 +16,7 @@ import (
 	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
 	"github.com/quorumlock/quorumlock/integration/internal/sleep"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
@@ -133,4 +136,32 @@ func (r *run) startIdleJobs(ctx context.Context, addr string, atEnd func(func())
 // dailyInTwelveHours returns a crontab in UTC that is not due during a measurement.
 func dailyInTwelveHours() string {
 	return fmt.Sprintf("0 %d * * *", (time.Now().UTC().Hour()+12)%24)
+}
+
+// startScheduler starts a client and a scheduler with default options.
+func startScheduler(
+	addrs []string, replica int, opts ...schedule.Option,
+) (scheduler *schedule.Scheduler, client *redlock.Client, err error) {
+	client, err = redlock.New(redlock.Config{Addrs: addrs,
+		Identity: fmt.Sprint("replica-", replica), Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		return nil, nil, err
+	}
+	if scheduler, err = schedule.New(client, opts...); err != nil {
+		return nil, nil, errors.Join(err, client.Close())
+	}
+	scheduler.Start()
+	return scheduler, client, nil
+}
+
+func stopScheduler(ctx context.Context, s *schedule.Scheduler, c *redlock.Client) {
+	_, _ = s.Shutdown(ctx), c.Close()
+}
+
+func sumField(field *regexp.Regexp, info string) (sum float64) {
+	for _, match := range field.FindAllStringSubmatch(info, -1) {
+		n, _ := strconv.ParseFloat(match[1], 64) // the pattern matches only numbers
+		sum += n
+	}
+	return sum
 }

@@ -26,7 +26,7 @@ import (
 
 // suites are the measurements, by name. Each returns its table, even if it fails.
 var suites = map[string]func(context.Context, *run) (report.Table, error){
-	"locks": locks, "handoff": handoffs, "election": elections, "tick": ticks, "fleet": fleet,
+	"locks": locks, "handoff": handoffs, "election": elections,
 	"idle": idle, "elector": electors, "burst": bursts, "hot": hotName,
 	"gocron": func(ctx context.Context, r *run) (report.Table, error) {
 		return schedulers.MeasurePrograms(ctx, r.progress)
@@ -40,8 +40,7 @@ var suites = map[string]func(context.Context, *run) (report.Table, error){
 	},
 }
 
-const suiteNames = "locks, handoff, hot, election, tick, burst, fleet, idle, schedulers, gocron" +
-	" or elector"
+const suiteNames = "locks, handoff, hot, election, burst, idle, schedulers, gocron or elector"
 
 const (
 	defaultNodes = 5
@@ -52,7 +51,6 @@ const (
 type run struct {
 	rounds, jobs, replicas int
 	duration               time.Duration
-	spread, dead, source   bool
 	only                   string
 
 	libraries []peers.Library // quorumlock is first
@@ -67,17 +65,12 @@ func main() {
 	r := run{libraries: peers.All()}
 	suite := flag.String("suite", "locks", suiteNames)
 	flag.IntVar(&r.rounds, "rounds", 0, "locks, handoff: rounds (default 5); election: 300; burst: 3")
-	flag.DurationVar(&r.duration, "for", 0, "locks, handoff: one turn (default 700ms); tick: the"+
-		" whole measurement (default 30s); fleet: the period of the jobs (default 1m); idle: 15m;"+
+	flag.DurationVar(&r.duration, "for", 0, "locks, handoff: one turn (default 700ms); idle: 15m;"+
 		" hot: one turn (default 11s)")
 	flag.StringVar(&r.only, "case", "", "locks, handoff, hot, burst: only cases whose names"+
 		" contain this")
-	flag.IntVar(&r.replicas, "replicas", 0, "tick: replicas (default 3); fleet: 50")
-	flag.IntVar(&r.jobs, "jobs", 0, "fleet, burst: jobs (default 1000)")
-	flag.BoolVar(&r.spread, "spread", false, "fleet: spread the jobs over the period's seconds")
-	flag.BoolVar(&r.dead, "dead", false, "fleet: a replica dies just before each period")
-	flag.BoolVar(&r.source, "source", false, "fleet: the jobs come from a Source, and one row"+
-		" changes every second")
+	flag.IntVar(&r.replicas, "replicas", 0, "idle: replicas (default 3)")
+	flag.IntVar(&r.jobs, "jobs", 0, "burst: jobs (default 1000); idle: 10")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second interrupt ends the program at once
