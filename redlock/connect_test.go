@@ -11,85 +11,56 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/testing/relay"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // A gateway is a proxy in front of a node, like a sidecar. It accepts connections immediately, and
 // connects to the node after a delay. Traffic on an established connection is not delayed.
 type gateway struct {
-	net.Listener
-	to string
+	to   string
+	slow time.Duration
 
-	mu    sync.Mutex // guards all below
-	slow  time.Duration
+	mu    sync.Mutex // guards conns
 	conns []*gatewayConn
 }
 
 type gatewayConn struct {
-	near, far net.Conn
-	dropped   bool // traffic is silently dropped; guarded by gateway.mu
+	net.Conn
+	dropped atomic.Bool // traffic is silently dropped
 }
 
 // gateways starts a gateway in front of each node of the fixture.
 func (f *realFixture) gateways(slow time.Duration) (all []*gateway, addrs []string) {
 	f.Helper()
 	for _, to := range f.servers.Addrs() {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		f.must(err)
-		g := &gateway{Listener: l, to: to, slow: slow}
-		f.Cleanup(func() { l.Close(); g.cut() })
-		go g.serve()
-		all, addrs = append(all, g), append(addrs, l.Addr().String())
+		g := &gateway{to: to, slow: slow}
+		addr, _ := relay.Start(f.T, g.route)
+		all, addrs = append(all, g), append(addrs, addr)
 	}
 	return all, addrs
 }
 
-func (g *gateway) serve() {
-	for {
-		near, err := g.Accept()
-		if err != nil {
-			return
-		}
-		g.mu.Lock()
-		slow := g.slow
-		g.mu.Unlock()
-		time.AfterFunc(slow, func() {
-			far, err := net.Dial("tcp", g.to)
-			if err != nil {
-				near.Close()
-				return
-			}
-			c := &gatewayConn{near: near, far: far}
-			g.mu.Lock()
-			g.conns = append(g.conns, c)
-			g.mu.Unlock()
-			go g.copy(c, far, near)
-			go g.copy(c, near, far)
-		})
-	}
+func (g *gateway) route(client net.Conn) relay.Route {
+	time.Sleep(g.slow)
+	c := &gatewayConn{Conn: client}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.conns = append(g.conns, c)
+	return relay.Route{Network: "tcp", Addr: g.to, Requests: c.filter, Replies: c.filter}
 }
 
-func (g *gateway) copy(c *gatewayConn, to, from net.Conn) {
-	defer c.near.Close()
-	defer c.far.Close()
-	for buffer := make([]byte, 1<<16); ; {
-		n, err := from.Read(buffer)
-		g.mu.Lock()
-		forgotten := c.dropped
-		g.mu.Unlock()
-		if forgotten {
-			io.Copy(io.Discard, from)
-			return
-		}
-		if _, writeErr := to.Write(buffer[:n]); err != nil || writeErr != nil {
-			return
-		}
+func (c *gatewayConn) filter(data []byte) []byte {
+	if c.dropped.Load() {
+		return nil
 	}
+	return data
 }
 
 // cut closes all connections.
@@ -97,8 +68,7 @@ func (g *gateway) cut() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, c := range g.conns {
-		c.near.Close()
-		c.far.Close()
+		c.Close()
 	}
 	g.conns = nil
 }
@@ -108,7 +78,7 @@ func (g *gateway) blackhole() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, c := range g.conns {
-		c.dropped = true
+		c.dropped.Store(true)
 	}
 }
 

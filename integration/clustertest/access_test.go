@@ -6,7 +6,6 @@ package clustertest
 import (
 	"crypto/x509"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"regexp"
@@ -21,6 +20,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/missing"
 	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/internal/testing/relay"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redsyncpool"
 )
@@ -124,7 +124,9 @@ func TestTLSUsesTheNameOfTheEndpoint(t *testing.T) {
 	} else if err != nil {
 		t.Fatal(err)
 	}
-	proxy(t, endpoint, s.Nodes[1], io.Copy)
+	relay.Serve(t, endpoint, func(net.Conn) relay.Route {
+		return relay.Route{Network: "tcp4", Addr: s.Nodes[1].Addr()}
+	})
 	cfg.Addrs = []string{"rediss://" + endpoint.Addr().String()}
 	wantRefusal(t, connect(t, cfg), "report", redlock.ErrHeld, "")
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"strings"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/internal/testing/relay"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -131,8 +131,8 @@ func TestRestartIsNoticedWithoutReplicationID(t *testing.T) {
 	defer front.Close()
 	s := newSlot(t, redisproc.ClusterForTest(t, 1, 0, redisproc.WithConfig(
 		fmt.Sprint("cluster-announce-port ", front.Addr().(*net.TCPAddr).Port))))
-	proxy(t, front, s.primary, func(w io.Writer, r io.Reader) (int64, error) {
-		return io.Copy(hideReplicationID{w}, r)
+	relay.Serve(t, front, func(net.Conn) relay.Route {
+		return relay.Route{Network: "tcp4", Addr: s.primary.Addr(), Replies: hideReplicationID}
 	})
 	cfg := realclient.Config(s.prefix, ttl, front.Addr().String())
 	held := lock(t, admitted(t, cfg), "report", redlock.WithoutRenewal())
@@ -149,8 +149,6 @@ func TestRestartIsNoticedWithoutReplicationID(t *testing.T) {
 	})
 }
 
-type hideReplicationID struct{ w io.Writer }
-
-func (h hideReplicationID) Write(p []byte) (int, error) {
-	return h.w.Write(bytes.ReplaceAll(p, []byte("master_replid"), []byte("hidden_replid")))
+func hideReplicationID(reply []byte) []byte {
+	return bytes.ReplaceAll(reply, []byte("master_replid"), []byte("hidden_replid"))
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"os"
 	"strings"
 	"sync"
@@ -164,29 +162,4 @@ func receive[T any](t *testing.T, what string, from <-chan T) T {
 		t.Fatalf("%s: not within %v", what, realclient.Patience)
 		panic("unreachable")
 	}
-}
-
-// proxy passes connections on to a server until the test ends. copyReplies is like io.Copy.
-func proxy(
-	t *testing.T, l net.Listener, server *redisproc.Node,
-	copyReplies func(io.Writer, io.Reader) (int64, error),
-) {
-	t.Cleanup(func() { l.Close() })
-	serve := func(in net.Conn) {
-		defer in.Close()
-		out, err := net.Dial("tcp4", server.Addr())
-		if err != nil {
-			return
-		}
-		go func() {
-			_, _ = io.Copy(out, in)
-			out.Close()
-		}()
-		_, _ = copyReplies(in, out)
-	}
-	go func() {
-		for in, err := l.Accept(); err == nil; in, err = l.Accept() {
-			go serve(in)
-		}
-	}()
 }

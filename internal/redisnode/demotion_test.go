@@ -2,7 +2,6 @@ package redisnode_test
 
 import (
 	"context"
-	"io"
 	"net"
 	"strings"
 	"sync"
@@ -13,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/testing/relay"
 )
 
 // An endpoint is an address that can move to another server, like a DNS name. Connections that
@@ -23,24 +23,11 @@ type endpoint struct {
 }
 
 func startEndpoint(t *testing.T, to *scriptedMember) *endpoint {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	e := &endpoint{addr: l.Addr().String()}
+	e := new(endpoint)
 	e.to.Store(to)
-	go func() {
-		for in, err := l.Accept(); err == nil; in, err = l.Accept() {
-			go func() {
-				defer in.Close()
-				if out, err := net.Dial("tcp", e.to.Load().addr); err == nil {
-					go func() { _, _ = io.Copy(out, in); out.Close() }()
-					_, _ = io.Copy(in, out)
-				}
-			}()
-		}
-	}()
+	e.addr, _ = relay.Start(t, func(net.Conn) relay.Route {
+		return relay.Route{Network: "tcp", Addr: e.to.Load().addr}
+	})
 	return e
 }
 
