@@ -16,9 +16,9 @@ type ElectorHandlers struct{ elector *schedule.Elector }
 // gocron does not name them to an Elector. A request has no effect on the election.
 func ForElector(e *schedule.Elector) ElectorHandlers { return ElectorHandlers{e} }
 
-// Page returns a handler for a web page of the leader, this replica's role, the last start of a
-// job, and the nodes. Mount it like the function [Page]. Times are in UTC. The page has no buttons
-// and shows no runs, so [WithTitle] is the only option that has an effect.
+// Page returns a handler for a web page of the leader, this replica's role, the last tick, and the
+// nodes. Mount it like the function [Page]. Times are in UTC. The page has no buttons and shows no
+// runs, so [WithTitle] is the only option that has an effect.
 func (h ElectorHandlers) Page(opts ...PageOption) http.Handler {
 	c, err := h.candidate()
 	p := &page{replica: c.replica}
@@ -29,8 +29,8 @@ func (h ElectorHandlers) Page(opts ...PageOption) http.Handler {
 }
 
 // Metrics is like the function [Metrics], but reports the election in place of the jobs. If a
-// process serves several such handlers, give each of them its own label in Prometheus, because all
-// report the nodes.
+// process serves several such handlers, give each its own path and its own scrape job in
+// Prometheus. All report the nodes, so a joined response would repeat series.
 func (h ElectorHandlers) Metrics() http.Handler {
 	c, err := h.candidate()
 	if err != nil {
@@ -40,7 +40,8 @@ func (h ElectorHandlers) Metrics() http.Handler {
 }
 
 // Health is like the function [Health]. It succeeds on the leader and on a standby, and its line
-// ends with that role. It responds with 503 once the Elector or its client is closed.
+// ends with that role. It responds with 503 once the Elector or its client is closed. An
+// Elector does not see whether gocron runs, so the check also succeeds before gocron's Start.
 func (h ElectorHandlers) Health() http.Handler {
 	c, err := h.candidate()
 	if err != nil {

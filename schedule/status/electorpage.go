@@ -57,6 +57,9 @@ type election struct {
 func (v electionView) election() election {
 	e := election{layout: v.layout(v.headline()), Name: v.name, Role: v.role(), Finding: v.finding()}
 	e.alarmIf(e.Finding != nil)
+	if e.Finding != nil && v.leader() == "" && v.state.IsVacant() {
+		e.Outage = true
+	}
 	switch last := v.state.LastStart(); {
 	case !last.IsZero():
 		e.LastStart = v.formatTime(last.Truncate(time.Second))

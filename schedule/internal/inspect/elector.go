@@ -19,7 +19,7 @@ type Elector struct {
 type Candidate interface {
 	Leading() bool // the replica has a valid lease
 	Terms() int64  // how often it has become the leader
-	// IdleSince returns the time "since" of the replica's warning of an idle leader. It returns the
+	// IdleSince returns the first of a series of ticks at which the leader was idle. It returns the
 	// zero time unless the State shows that same leader, and no later start.
 	IdleSince(leadership.State) time.Time
 }
