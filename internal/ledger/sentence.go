@@ -65,7 +65,7 @@ func (t TickStatus) details() string {
 	case WordOpen:
 		return ": no replica has taken it yet"
 	case WordQueued:
-		return ": it starts when the previous run has ended and a slot is free"
+		return ": it can start when a slot is free and the job has no other run"
 	case WordInterrupted:
 		return ": began on " + runAtEnd + "; it is retried if attempts remain"
 	case WordRunning:

@@ -229,6 +229,58 @@ func TestThePageShowsATickThatNoReplicaHasStartedWithinALongGrace(t *testing.T) 
 	})
 }
 
+func TestALateStartIsQueuedOnlyUntilADeployDropsIt(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		start := func(name string) *program {
+			p := f.program(name, gocron.WithLimitConcurrentJobs(1, gocron.LimitModeWait))
+			p.add("bill", "2 0 * * *", untilCanceled)
+			p.add("mail", "2 0 * * *", untilCanceled)
+			p.Start()
+			return p
+		}
+		p := start("web-1")
+		f.until("00:01:50")
+		must(f, p.Shutdown())
+		f.until("00:02:01")
+		p = start("web-2")
+		f.until("00:02:20")
+		get(f, p.page, "/").says("waits for a free slot").lacks("has not started")
+		f.until("00:02:40")
+		must(f, p.Shutdown())
+		p = start("web-3")
+		f.until("00:04:00")
+		get(f, p.page, "/").says("has not started its tick of 00:02").lacks("Queued for")
+	})
+}
+
+func TestSmallerIncidentsDoNotHideAnOutage(t *testing.T) {
+	t.Parallel()
+	for frequent, newest := range map[int]string{1: "1 tick at 00:34", 3: "3 ticks at 00:34"} {
+		t.Run(newest, func(t *testing.T) {
+			inBubble(t, func(f *fixture) {
+				f.nodes = f.nodes[:1]
+				p := f.program("web-1")
+				for i := range 4 {
+					crontab := "1 0 * * *"
+					if i < frequent {
+						crontab = "1,3,12,14,23,25,34,36 0 * * *"
+					}
+					p.add("job-"+strconv.Itoa(i), crontab, takes(0, nil))
+				}
+				p.Start()
+				for _, stop := range []string{"00:00:50", "00:11:50", "00:22:50", "00:33:50"} {
+					f.until(stop)
+					must(f, p.StopJobs())
+					time.Sleep(time.Minute)
+					p.Start()
+				}
+				f.until("00:37:00")
+				get(f, p.page, "/").says("4 jobs missed 4 ticks", newest)
+			})
+		})
+	}
+}
+
 func TestThePageCancelsTheRepeatsOfATaskWithoutAContext(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		p := f.program("web-1")
