@@ -158,7 +158,7 @@ func TestLockerExplainsRunsThatGocronQueued(t *testing.T) {
 			s.Start()
 			time.Sleep(25 * time.Minute)
 			mustSucceed(t, s.Shutdown())
-			advised := len(log.Lines("set WithGrace above the longest wait")) > 0
+			advised := len(log.Lines("raise the limit")) > 0
 			if missed := log.Lines("missed"); longGrace && (runs.Load() != 4 || len(missed) > 0) {
 				t.Errorf("with a long Grace: got %d runs and %q, want 4 and no report", runs.Load(), missed)
 			}
