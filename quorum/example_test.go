@@ -7,8 +7,8 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// This is the arithmetic of one lock on three nodes, with the defaults of package redlock. Two nodes
-// grant the lock within 30 ms, and the third is down.
+// This is the arithmetic of one lock on three nodes, with the defaults of package redlock. Two
+// nodes grant the lock within 30 ms, and the third is down.
 func Example() {
 	const (
 		ttl         = 10 * time.Second
