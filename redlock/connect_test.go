@@ -17,6 +17,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/relay"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -286,5 +287,39 @@ func TestTLSAddressOfPlainNodeIsExplained(t *testing.T) {
 	// A single error may lack the advice, because on a busy machine its request may never be sent.
 	for range 3 {
 		waitUntil(t, "a later error says it, too", named)
+	}
+}
+
+// A reusedContext stands for a *gin.Context, which must not be read after its handler has returned.
+type reusedContext struct {
+	context.Context
+	returned, readLate atomic.Bool
+}
+
+func (c *reusedContext) Value(any) any {
+	if c.returned.Load() {
+		c.readLate.Store(true)
+	}
+	return nil
+}
+
+func TestASlowNodeDoesNotReadTheContextAfterTheCall(t *testing.T) {
+	t.Parallel()
+	f := onRealNodes(t, 3)
+	for _, prefix := range []string{"shop:", "{shop}:"} {
+		cfg := realclient.Config(prefix, realTTL, f.servers.Addrs()...)
+		cfg.NodeTimeout = 0 // or reads would wait that long for the slow node
+		c := realclient.Admitted(t, cfg)
+		f.do(upTo(1), "SCRIPT", "FLUSH") // so that each request needs a second pipeline
+		f.must(f.servers[0].Freeze())
+		ctx := &reusedContext{Context: context.Background()}
+		f.must(c.Do(ctx, "k", func(_ context.Context, l *redlock.Lock) error { return l.Extend(ctx) }))
+		_, err := c.Inspect(ctx, "k")
+		c.Nodes(ctx)
+		ctx.returned.Store(true)
+		f.must(err, f.servers[0].Thaw(), c.Close())
+		if ctx.readLate.Load() {
+			t.Errorf("with the prefix %q, the context was read after the calls had returned", prefix)
+		}
 	}
 }

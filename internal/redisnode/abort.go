@@ -74,7 +74,7 @@ func (n *RedisNode) CanAbort() bool { return n.pool != nil }
 func (c *connection) run(ctx context.Context, f func(context.Context, *connection) error) error {
 	a, ok := ctx.(*Abortable)
 	if !ok {
-		return f(ctx, c)
+		return f(withoutValues{ctx}, c)
 	}
 	err := context.Canceled
 	if a.use(c.wire) {
@@ -86,3 +86,10 @@ func (c *connection) run(ctx context.Context, f func(context.Context, *connectio
 	}
 	return err
 }
+
+// withoutValues hides a caller's values from go-redis, which looks for its own among them. A
+// request to a slow node can outlast its call, and servers such as gin have reused the context by
+// then. Only the hooks of a user's client need the values.
+type withoutValues struct{ context.Context }
+
+func (withoutValues) Value(any) any { return nil }
