@@ -64,6 +64,8 @@ func parseAddr(addr string) (*redis.Options, string, error) {
 		return options, safetext.Text(parts.validName(addr)), nil
 	case hasListBracket(addr):
 		problem = problemBrackets
+	case strings.ContainsAny(addr, wideSeparators) && wideList.MatchString(addr):
+		problem = problemWideList
 	case !strings.ContainsAny(addr, "=/"): // the patterns below are slow on a huge text
 	case sentinelSetting.MatchString(addr):
 		problem = problemSentinel

@@ -79,6 +79,8 @@ const (
 	problemVariable    = "it contains an unexpanded variable"
 	problemUnknownPort = "the port is neither a number from 1 to 65535 nor a known service;" +
 		" write host:port, as in host:6379"
+	problemWideList = "it is a list with a full-width comma or semicolon; use ASCII commas, and" +
+		" pass each address separately"
 	problemBrackets = "it has a bracket of a list; remove the brackets and any quotes, and pass" +
 		" each address separately"
 	problemSentinel = "for Sentinel, pass a failover client from redis.NewFailoverClient in" +
@@ -87,6 +89,12 @@ const (
 
 // separators are the characters that lists of addresses use, apart from white space.
 const separators = ",;|"
+
+// wideSeparators are what Chinese and Japanese keyboards type for those.
+const wideSeparators = "，、､；｜"
+
+// wideList matches one of them before a URL, or after the credentials.
+var wideList = regexp.MustCompile(`[` + wideSeparators + `]([^@]*$|\s*\w+://)`)
 
 // urlInList matches a URL after another address. Its @ makes all before it look like credentials.
 var urlInList = regexp.MustCompile(`(?i)[\w\]/][\s,;|]+(rediss?|valkeys?|unix)://`)
@@ -137,6 +145,8 @@ func characterProblem(hostPort string) string {
 		return problemKubernetes
 	case strings.ContainsAny(hostPort, "\"'`“”‘’"):
 		return "it has quotes; remove them"
+	case strings.Contains(hostPort, "："):
+		return "it has a full-width colon; use an ASCII colon, as in host:6379"
 	case strings.ContainsAny(hostPort, "${}<>"):
 		return problemVariable
 	case strings.ContainsAny(strings.Trim(hostPort, separators), separators):
