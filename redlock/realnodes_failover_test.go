@@ -4,9 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,7 +11,6 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/quorumlock/quorumlock/internal/testing/loopback"
 	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -253,42 +249,13 @@ func TestRealSentinel(t *testing.T) {
 // replica.
 func (f *pairFixture) sentinel() string {
 	f.Helper()
-	server, err := redisproc.Find()
-	f.must(err)
-	port, err := loopback.Reserve()
-	f.must(err)
-	dir := f.TempDir()
-	host, number, err := net.SplitHostPort(f.pair[0].Addr())
-	f.must(err)
-	config := filepath.Join(dir, "sentinel.conf")
-	f.must(os.WriteFile(config, fmt.Appendf(nil, `bind 127.0.0.1
-port %d
-dir %q
-sentinel monitor pair %s %s 1
-sentinel down-after-milliseconds pair 600000
-sentinel failover-timeout pair 5000
-`, port.Number(), dir, host, number), 0o600))
-	cmd := exec.Command(server, config, "--sentinel")
-	log, err := os.Create(filepath.Join(dir, "log"))
-	f.must(err)
-	cmd.Stdout, cmd.Stderr = log, log
-	f.must(cmd.Start())
-	f.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		if f.Failed() {
-			text, _ := os.ReadFile(log.Name())
-			f.Logf("the sentinel's log:\n%s", text)
-		}
-		log.Close()
-		port.Close()
-	})
-	watcher := f.sentinelClient(port.Addr())
+	addr := f.startSentinel("pair", f.pair[0])
+	watcher := f.sentinelClient(addr)
 	waitUntil(f.T, "the sentinel knows the replica", func() bool {
 		replicas, err := watcher.Replicas(f.Context(), "pair").Result()
 		return err == nil && len(replicas) == 1 && replicas[0]["master-link-status"] == "ok"
 	})
-	return port.Addr()
+	return addr
 }
 
 // sentinelClient connects to a sentinel.

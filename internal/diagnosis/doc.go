@@ -3,4 +3,6 @@
 //
 // A diagnosis follows from the type of an error, or from the reply of Redis. No remedy destroys
 // data, and none is guessed: for an unknown error, the reader is sent to the node's own words.
+// If a symptom has several causes, the remedy names the likely ones, each with its condition.
+// TestRealEachRemedyWorks in package redlock follows the remedies on real servers.
 package diagnosis

@@ -8,11 +8,12 @@ import (
 
 // Advice for mistakes that a server does not name in its reply.
 const (
-	adviceTLS       = "If the server requires TLS, make sure its address begins with rediss://"
-	adviceNoTLS     = "If the server does not use TLS, make sure its address begins with redis://"
-	adviceTLSConfig = "If the server requires TLS, set TLSConfig in the go-redis client"
-	adviceProxy     = "If it is twemproxy, which is not supported, connect to Redis itself"
-	adviceVariable  = "the user or password looks like an unexpanded variable; pass its value"
+	adviceTLS         = "If the server requires TLS, make sure its address begins with rediss://"
+	adviceNoTLS       = "If the server does not use TLS, make sure its address begins with redis://"
+	adviceTLSConfig   = "If the server requires TLS, set TLSConfig in the go-redis client"
+	adviceNoTLSConfig = "If the server does not use TLS, remove TLSConfig from the go-redis client"
+	adviceProxy       = "If it is twemproxy, which is not supported, connect to Redis itself"
+	adviceVariable    = "the user or password looks like an unexpanded variable; pass its value"
 )
 
 // errAdvised marks an error that has its advice already.
@@ -28,31 +29,44 @@ var failedLogin = regexp.MustCompile(`^WRONGPASS|^ERR .*password`)
 // Explain adds the likely cause to a failed login, and to the failure of a configured address that
 // has never answered.
 func (n *RedisNode) Explain(err error) error {
-	if errors.Is(err, errAdvised) {
+	if errors.Is(err, errAdvised) || errors.As(err, new(*schemeError)) {
 		return err
 	}
 	if IsErrorReply(err) {
 		return n.explainLogin(err)
 	}
+	if !n.HasPlainAddress() && isTimeout(err) {
+		err = Mark(AsTimeout(err), ErrSentinelTimeout)
+	}
 	options := n.client.Options()
 	announced := n.name == "" // so another member of its cluster has accepted these options
-	if n.reached.Load() || announced || options.TLSConfig != nil || options.Network == "unix" {
+	if n.reached.Load() || announced || options.Network == "unix" {
 		return err
 	}
-	advice := adviceTLS
-	if n.pool == nil {
-		advice = adviceTLSConfig
-	}
+	advice := n.schemeAdvice()
 	switch {
 	case isTimeout(err):
 		err = AsTimeout(err)
 		advice = "Check the address and firewalls. " + advice
-	case closedByPeer(err):
+	case closedByPeer(err) && options.TLSConfig == nil:
 		advice += ". " + adviceProxy
 	default:
 		return err
 	}
 	return Mark(fmt.Errorf("%w; it has never answered. %s", err, advice), errAdvised)
+}
+
+// schemeAdvice says how to switch TLS on, or off if the node uses it.
+func (n *RedisNode) schemeAdvice() string {
+	switch usesTLS := n.client.Options().TLSConfig != nil; {
+	case usesTLS && n.pool == nil:
+		return adviceNoTLSConfig
+	case usesTLS:
+		return adviceNoTLS
+	case n.pool == nil:
+		return adviceTLSConfig
+	}
+	return adviceTLS
 }
 
 // explainLogin adds advice to an error reply that refuses credentials which look like a variable.

@@ -22,7 +22,7 @@ type connection struct {
 	wire    *wire
 	client  *redis.Client
 	pipe    redis.Pipeliner // of client, for batches
-	pingErr error           // the error reply to the client's first PING
+	pingErr error           // the error reply to the client's first PING, until a pipeline succeeds
 	rtt     time.Duration   // the round trip of that PING
 	madeAt  time.Time
 	setup   time.Duration // how long connecting took
@@ -76,7 +76,7 @@ func (c *connection) startClient(ctx context.Context, options redis.Options) err
 	}
 	c.client = redis.NewClient(&options)
 	c.pipe = c.client.Pipeline()
-	err := c.client.Ping(ctx).Err()
+	err := HidePassword(c.client.Ping(ctx).Err(), c.client)
 	if err != nil && (greetedAt.IsZero() || !IsErrorReply(err)) {
 		return err
 	}
@@ -95,6 +95,24 @@ func (c *connection) restartClient(ctx context.Context, options redis.Options) e
 	options.Password = ""
 	options.DB = 0
 	return c.startClient(ctx, options)
+}
+
+// exec sends a pipeline of the connection's client, and hides the password in its commands' errors.
+func (c *connection) exec(ctx context.Context, pipe redis.Pipeliner) ([]redis.Cmder, error) {
+	commands, err := pipe.Exec(ctx)
+	if err == nil {
+		c.pingErr = nil // the server may have dropped its password
+		return commands, nil
+	}
+	for _, command := range commands {
+		// A hook may still read the command, so most are left alone.
+		if whole := command.Err(); whole != nil {
+			if hidden := HidePassword(whole, c.client); hidden.Error() != whole.Error() {
+				command.SetErr(hidden)
+			}
+		}
+	}
+	return commands, HidePassword(err, c.client)
 }
 
 // isLoggedIn reports false if the server wants a password, and the address has none.

@@ -51,13 +51,13 @@ type description struct {
 // If INFO and CONFIG get the same error, the server may lack both, or the login may have failed.
 // They are then sent again together with PING, which gets that error only in the second case.
 func readDescription(ctx context.Context, conn *connection) (description, error) {
-	d, err := execDescription(ctx, conn.client.Pipeline())
+	d, err := execDescription(ctx, conn, conn.client.Pipeline())
 	if err != nil || !failedAlike(d.info, d.aof) || !IsUnsupported(d.info.Err()) {
 		return d, err
 	}
 	pipe := conn.client.Pipeline()
 	ping := pipe.Ping(ctx)
-	d, err = execDescription(ctx, pipe)
+	d, err = execDescription(ctx, conn, pipe)
 	if err == nil && failedAlike(d.info, ping) {
 		return d, ping.Err()
 	}
@@ -65,13 +65,15 @@ func readDescription(ctx context.Context, conn *connection) (description, error)
 }
 
 // execDescription adds the commands of a description to a pipeline, and sends it.
-func execDescription(ctx context.Context, pipe redis.Pipeliner) (description, error) {
+func execDescription(
+	ctx context.Context, conn *connection, pipe redis.Pipeliner,
+) (description, error) {
 	d := description{
 		info:     pipe.Info(ctx, defaultSection),
 		replicas: pipe.ConfigGet(ctx, "min-replicas-*"),
 		aof:      pipe.ConfigGet(ctx, "*append*"), // Redis 6 takes one pattern per command
 	}
-	if commands, err := pipe.Exec(ctx); isConnectionFailure(commands, err) {
+	if commands, err := conn.exec(ctx, pipe); isConnectionFailure(commands, err) {
 		return d, err
 	}
 	return d, nil

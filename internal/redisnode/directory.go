@@ -41,12 +41,12 @@ func (d *clientDirectory) findPrimary(
 		nothing := func(context.Context, *redis.Client) error { return nil }
 		err := d.client.ForEachMaster(ctx, nothing)
 		if err != nil {
-			return nil, hideAddr(err, d.client.Options().Addrs...)
+			return nil, hideAddr(HidePassword(err, d.client), d.client.Options().Addrs...)
 		}
 	}
 	primary, err := d.client.MasterForKey(ctx, d.key)
 	if err != nil {
-		return nil, hideAddr(err, d.client.Options().Addrs...)
+		return nil, hideAddr(HidePassword(err, d.client), d.client.Options().Addrs...)
 	}
 	if current != nil && current.client == primary {
 		return current, nil
@@ -162,6 +162,7 @@ func (d *seedDirectory) read(ctx context.Context, addr string) (slots slotMap, e
 	client := newShortLivedClient(*d.dialer.optionsFor(ctx, addr, maxSlotRanges))
 	defer client.Close()
 	reply, err := client.Do(ctx, "cluster", "slots").Result()
+	err = HidePassword(err, client)
 	if replyCode(err) == "NOPERM" {
 		return nil, fmt.Errorf("%w (allow the user +cluster|slots and +cluster|nodes)", err)
 	}

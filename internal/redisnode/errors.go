@@ -36,6 +36,9 @@ func ErrorCode(reply string) string {
 			return "NOPERM"
 		}
 	}
+	if strings.HasPrefix(reply, "ERR Protocol error: unauthenticated") { // to a long command
+		return "NOAUTH"
+	}
 	code, _, _ := strings.Cut(reply, " ")
 	return code
 }
@@ -128,6 +131,12 @@ func (e opaqueError) Error() string { return e.cause.Error() }
 func (e opaqueError) Is(target error) bool {
 	shown := target == redis.ErrClosed || target == errAnnounced || target == errAdvised
 	return shown && errors.Is(e.cause, target)
+}
+
+// HiddenCause returns the cause that err keeps from errors.Is and errors.As, or nil.
+func HiddenCause(err error) error {
+	hidden, _ := errors.AsType[opaqueError](err)
+	return hidden.cause
 }
 
 // Mark returns an error that has the text of err, and matches both err and kind.

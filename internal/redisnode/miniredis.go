@@ -34,7 +34,7 @@ func (n *RedisNode) completeInfo(
 	}
 	pipe := conn.client.Pipeline()
 	bare := pipe.Info(ctx)
-	if _, err := pipe.Exec(ctx); err != nil && (!IsErrorReply(err) || bare.Err() == nil) {
+	if _, err := conn.exec(ctx, pipe); err != nil && (!IsErrorReply(err) || bare.Err() == nil) {
 		return nil, err
 	}
 	return bare, nil

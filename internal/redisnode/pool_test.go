@@ -46,7 +46,7 @@ func TestAnAnswerMayTakeLongerThanConnecting(t *testing.T) {
 func TestWrongSchemeIsReportedIfTheDialerReturnsLate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		wrong := &schemeError{"TLS handshake timed out", adviceNoTLS}
+		wrong := &schemeError{symptom: "TLS handshake timed out", advice: adviceNoTLS}
 		dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 			<-ctx.Done()
 			time.Sleep(time.Millisecond)
