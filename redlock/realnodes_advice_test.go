@@ -22,7 +22,7 @@ import (
 
 // Tests of the advice in errors and in the log.
 
-// A remedyCase is a fault, what the client must say about it, and the steps that follow that advice.
+// A remedyCase is a fault, what the client must say about it, and the steps of that advice.
 type remedyCase struct {
 	name   string
 	server []redisproc.Option
@@ -216,7 +216,7 @@ var clusterCases = []remedyCase{
 		also: "ends by itself"},
 }
 
-// Each case provokes a diagnosis, checks what the client says, follows that advice, and gets a lock.
+// Each case provokes a diagnosis, checks what the client says, follows it, and gets a lock.
 func TestRealEachRemedyWorks(t *testing.T) {
 	t.Parallel()
 	all := slices.Concat(connectionCases, loginCases, refusalCases, sentinelCases, clusterCases)
@@ -335,12 +335,8 @@ func (f *realFixture) withOwnClient(url string) redlock.Config {
 // wantAdvice fails the test unless the error of TryLock has the text once. It returns that error.
 func (f *realFixture) wantAdvice(cfg redlock.Config, text string) string {
 	f.Helper()
-	var got string
-	waitUntil(f.T, "the request is sent in time", func() bool {
-		_, err := f.open(cfg).TryLock(f.Context(), "k")
-		got = fmt.Sprint(err)
-		return !strings.Contains(got, "not sent in time")
-	})
+	_, err := f.open(cfg).TryLock(f.Context(), "k")
+	got := fmt.Sprint(err)
 	if strings.Count(got, text) != 1 {
 		f.Errorf("got %s, want %q once", got, text)
 	}

@@ -180,7 +180,7 @@ func (s *scene) breakDisk() {
 	s.finish = func() { s.must(os.Remove(snapshot)) }
 }
 
-// withDebugCommand replaces the server by one that can reload its data, and often replies meanwhile.
+// withDebugCommand replaces the server by one that can reload its data, and replies meanwhile.
 func (s *scene) withDebugCommand() {
 	s.needRedis7()
 	s.use(redisproc.ForTest(s.T, 1, redisproc.WithConfig("enable-debug-command yes",
@@ -217,7 +217,7 @@ func (s *scene) countReplica() {
 	defer client.Close()
 	waitUntil(s.T, "the replica is counted", func() bool {
 		s.admit(client)
-		return strings.HasPrefix(fmt.Sprint(s.do(upTo(1), "HGET", "ql:node", "servers")), "2")
+		return strings.HasSuffix(fmt.Sprint(s.do(upTo(1), "HGET", "ql:node", "servers")), " 2")
 	})
 }
 

@@ -35,7 +35,8 @@ func (n *RedisNode) Explain(err error) error {
 	if IsErrorReply(err) {
 		return n.explainLogin(err)
 	}
-	if !n.HasPlainAddress() && isTimeout(err) {
+	isSilent := isTimeout(err) || errors.Is(err, ErrNoAnswer)
+	if !n.HasPlainAddress() && isSilent {
 		err = Mark(AsTimeout(err), ErrSentinelTimeout)
 	}
 	options := n.client.Options()
@@ -45,7 +46,7 @@ func (n *RedisNode) Explain(err error) error {
 	}
 	advice := n.schemeAdvice()
 	switch {
-	case isTimeout(err):
+	case isSilent:
 		err = AsTimeout(err)
 		advice = "Check the address and firewalls. " + advice
 	case closedByPeer(err) && options.TLSConfig == nil:
