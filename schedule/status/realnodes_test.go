@@ -3,13 +3,8 @@
 package status_test
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"log/slog"
-	"net/http"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -53,59 +48,4 @@ func TestPasswordsAreNeverShown(t *testing.T) {
 			t.Fatalf("want two nodes that vote and one that refuses the password, got %s", text)
 		}
 	}
-}
-
-// BenchmarkPage measures the compressed page of 200 jobs with 40 ticks each on five real nodes.
-// Running those ticks takes most of a minute. Use -benchtime 10x.
-func BenchmarkPage(b *testing.B) {
-	nodes := redisproc.ForTest(b, 5)
-	writer, reader := realReplica(b, nodes.Addrs()), realReplica(b, nodes.Addrs())
-	for i := range 200 {
-		name, run := fmt.Sprint("job-", i), func(context.Context, schedule.Tick) error { return nil }
-		writer.add(name, "@every 1s", run, schedule.WithHistory(40))
-		reader.add(name, nightly, run, schedule.WithHistory(40))
-	}
-	writer.Start()
-	time.Sleep(44 * time.Second)
-	writer.stop()
-	reader.Start()
-	time.Sleep(6 * time.Second) // wait for the reader's first scan of all jobs
-	page := status.Page(reader.Scheduler)
-	if bars := strings.Count(get(b, page, "/").Body.String(), `" title="`); bars != 40*40 {
-		b.Fatalf("got %d bars, want a full page of %d", bars, 40*40)
-	}
-	b.Run("read=cached", func(b *testing.B) { measure(b, page, func() {}) })
-	b.Run("read=fresh", func(b *testing.B) { measure(b, page, func() { time.Sleep(time.Second) }) })
-	b.Run("majority=frozen", func(b *testing.B) {
-		measure(b, page, func() { // freeze again each time: the page does not wait for failed nodes
-			time.Sleep(time.Second)
-			must(b, errors.Join(nodes[0].Thaw(), nodes[1].Thaw(), nodes[2].Thaw()))
-			time.Sleep(2 * time.Second)
-			must(b, errors.Join(nodes[0].Freeze(), nodes[1].Freeze(), nodes[2].Freeze()))
-		})
-		get(b, page, "/").says("No quorum")
-	})
-}
-
-// measure benchmarks the page, and also reports this process's CPU time and the slowest response.
-func measure(b *testing.B, page http.Handler, prepare func()) {
-	var cpu, slowest time.Duration
-	size := 0
-	for b.Loop() {
-		b.StopTimer()
-		prepare()
-		b.StartTimer()
-		began, used := time.Now(), cpuTime(b)
-		size = get(b, page, "/", "Accept-Encoding", "gzip").is(200).Body.Len()
-		cpu, slowest = cpu+cpuTime(b)-used, max(slowest, time.Since(began))
-	}
-	b.ReportMetric(cpu.Seconds()*1000/float64(b.N), "cpu-ms/op")
-	b.ReportMetric(slowest.Seconds()*1000, "slowest-ms")
-	b.ReportMetric(float64(size), "bytes/page")
-}
-
-func cpuTime(b *testing.B) time.Duration {
-	var usage syscall.Rusage
-	must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

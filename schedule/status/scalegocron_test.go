@@ -3,10 +3,8 @@
 package status_test
 
 import (
-	"context"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -44,33 +42,6 @@ func measureGocronJobs(b *testing.B, jobs int) (f figures) {
 	})
 	f.step("Shutdown", func() { must(b, p.Shutdown()) })
 	return f
-}
-
-// BenchmarkGocronHeap runs each job every second, 100 times, and prints the memory five times:
-//
-//	go test ./schedule/status -run '^$' -bench GocronHeap -benchtime 1x -jobs 1000
-func BenchmarkGocronHeap(b *testing.B) {
-	p := realProgram(b)
-	var runs atomic.Int64
-	for i := range *smallSize {
-		_, err := p.NewJob(gocron.DurationJob(time.Second),
-			gocron.NewTask(func(context.Context) { runs.Add(1) }), gocron.WithName(fmt.Sprint("job-", i)))
-		must(b, err)
-	}
-	p.Start()
-	for b.Loop() {
-		for range 5 {
-			want, deadline := runs.Load()+20*int64(*smallSize), time.Now().Add(2*time.Minute)
-			for runs.Load() < want {
-				if time.Now().After(deadline) {
-					b.Fatalf("got %d runs, want %d: lower -jobs, or use a quieter machine", runs.Load(), want)
-				}
-				betweenBursts := time.Now().Truncate(time.Second).Add(1800 * time.Millisecond)
-				time.Sleep(time.Until(betweenBursts))
-			}
-			fmt.Printf("%d runs: %.1f MB\n", runs.Load(), liveMegabytes())
-		}
-	}
 }
 
 // realProgram returns a program on one real node. It is not started yet.

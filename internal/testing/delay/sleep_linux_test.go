@@ -37,20 +37,3 @@ func TestTheAlarmIsSetForTheFirstEnd(t *testing.T) {
 		}
 	}
 }
-
-// BenchmarkHalfAMillisecond shows how long such a sleep really takes.
-func BenchmarkHalfAMillisecond(b *testing.B) {
-	const d = time.Millisecond / 2
-	b.Run("time.Sleep", func(b *testing.B) {
-		for b.Loop() {
-			time.Sleep(d)
-		}
-	})
-	b.Run("sleep", func(b *testing.B) {
-		for b.Loop() {
-			if err := sleep(d); err != nil {
-				b.Fatal(err)
-			}
-		}
-	})
-}

@@ -3,7 +3,6 @@ package wrapper_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"runtime"
 	"testing"
 	"testing/synctest"
@@ -13,8 +12,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/quorumlock/quorumlock/internal/testing/long"
-	"github.com/quorumlock/quorumlock/redlock"
-	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/internal/lockertest"
 	"github.com/quorumlock/quorumlock/schedule/internal/wrapper"
@@ -263,43 +260,4 @@ func TestImmediateJobsAreLimitedWhileRedisIsDown(t *testing.T) {
 		f.Must(p.RemoveJob(last.ID()))
 		p.add(immediately(), 0)
 	})
-}
-
-// benchScheduler returns a started scheduler on one node in memory.
-func benchScheduler(b *testing.B) gocron.Scheduler {
-	client, err := redlocktest.Start(b, 1).Client(redlock.Config{})
-	if err != nil {
-		b.Fatal(err)
-	}
-	locker, err := schedule.NewLocker(client)
-	if err != nil {
-		b.Fatal(err)
-	}
-	s, err := locker.NewScheduler()
-	if err != nil {
-		b.Fatal(err)
-	}
-	s.Start()
-	return s
-}
-
-func BenchmarkNewSchedulerNewJob(b *testing.B) {
-	for _, jobs := range []int{1_000, 10_000} {
-		b.Run(fmt.Sprint("jobs=", jobs), func(b *testing.B) {
-			for b.Loop() {
-				b.StopTimer()
-				s := benchScheduler(b)
-				b.StartTimer()
-				for i := range jobs {
-					name := gocron.WithName(fmt.Sprint("job-", i))
-					if _, err := s.NewJob(gocron.DurationJob(24*time.Hour), emptyTask(), name); err != nil {
-						b.Fatal(err)
-					}
-				}
-				b.StopTimer()
-				_ = s.Shutdown()
-				b.StartTimer()
-			}
-		})
-	}
 }
