@@ -46,8 +46,10 @@ func TestMakeTestPrintsAFailureLast(t *testing.T) {
 		missing.Skip(t, err)
 	}
 	bin := t.TempDir()
-	if err := os.WriteFile(filepath.Join(bin, "go"), []byte(fakeGo), 0o700); err != nil {
-		t.Fatal(err)
+	for name, text := range map[string]string{"go": fakeGo, "haproxy": fakeProgram} {
+		if err := os.WriteFile(filepath.Join(bin, name), []byte(text), 0o700); err != nil {
+			t.Fatal(err)
+		}
 	}
 	for failing, suite := range map[string]string{
 		"-short -p": "quick", "-race -p": "all", "40m -p": "all", "-coverprofile": "all",
@@ -55,7 +57,7 @@ func TestMakeTestPrintsAFailureLast(t *testing.T) {
 		"-race ./...": "race", "40m ./...": "race",
 	} {
 		cmd := exec.CommandContext(t.Context(), "bash", "../../../.ci/test", suite)
-		// The script finds a server and a compiler, so it installs nothing.
+		// The script finds the servers and a compiler, so it installs nothing.
 		cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "FAILING="+failing,
 			"QUORUMLOCK_REDIS_SERVER=true", "CC=true", "CI=", "LC_ALL=C")
 		out, err := cmd.CombinedOutput()
