@@ -56,7 +56,7 @@
 //   - A call stays in the queue of a limit from StopJobs to Start. It then takes a tick that was
 //     due in between, with limited runs even after its Grace.
 //   - A job is removed and added again within Grace, and starts a tick that was due in between.
-//   - Cancel or Rerun meets a tick whose claimant has died, or a task ignores Cancel and then fails.
+//   - Cancel or Rerun meets a tick whose claimant has died, or a task ignores Cancel and fails.
 //   - A listener skips a repeat.
 //   - The program ends before a crash in an unaligned interval is reported.
 //   - Later ticks and manual runs push a tick out of the history.
