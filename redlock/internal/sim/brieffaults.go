@@ -16,6 +16,10 @@ type briefFault func(*fakenode.Node) (what string, end func())
 // injectBriefFaults runs until the actors have ended. Its faults overlap, and some hit all nodes.
 func (cl *cluster) injectBriefFaults() {
 	r := cl.rand(briefFaultStream)
+	if cl.Replays {
+		cl.injectReplays(r)
+		return
+	}
 	// With only a few kinds in a scenario, each combination of them is frequent in some scenarios.
 	all := cl.briefFaults(r)
 	kinds := []briefFault{cl.restartLater, pick(r, all...), pick(r, all...), pick(r, all...)}
@@ -28,12 +32,7 @@ func (cl *cluster) injectBriefFaults() {
 	}
 	var running sync.WaitGroup
 	defer running.Wait()
-	for {
-		select {
-		case <-time.After(upTo(r, cl.TTL)):
-		case <-cl.done:
-			return
-		}
+	for cl.pause(upTo(r, cl.TTL)) {
 		start, length := pick(r, kinds...), upTo(r, cl.TTL)
 		// Clients are idle most of the time, so a random moment rarely falls into a round.
 		nextCall := pick(r, nil, cl.calling, cl.calling)
@@ -108,4 +107,36 @@ func (cl *cluster) restartLater(n *fakenode.Node) (what string, end func()) {
 	cl.counts.DataLosses.Add(1)
 	snapshot := n.Snapshot()
 	return "the time that a restart will forget", func() { n.RestartFromSnapshot(snapshot) }
+}
+
+// injectReplays cuts off one node at a time, often until its keys have expired. The node then
+// restarts from a snapshot, and gets copies of its last requests before any client notices.
+func (cl *cluster) injectReplays(r *rand.Rand) {
+	const copies = 40
+	for cl.pause(upTo(r, 2*cl.TTL)) {
+		i := r.IntN(cl.Nodes)
+		n := cl.nodes[i]
+		_, restart := cl.restartLater(n)
+		n.Faults().Partition(true)
+		cl.checker.record("faults", n.Name()+" takes a snapshot, and is partitioned", nil)
+		cl.pause(upTo(r, 3*cl.TTL/2))
+		restart()
+		cl.checker.record("faults", n.Name()+" restarts from it, and gets copies", nil)
+		commands := cl.traffic.commandsOf(i)
+		for _, e := range commands[max(len(commands)-copies, 0):] {
+			e.Replay()
+		}
+		n.Faults().Partition(false)
+		cl.checker.Check()
+	}
+}
+
+// pause waits for d, and reports whether the actors are still running.
+func (cl *cluster) pause(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-cl.done:
+		return false
+	}
 }

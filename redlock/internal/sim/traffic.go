@@ -18,21 +18,26 @@ type bid struct {
 	refused vote.Set // before any grant of that node
 }
 
-// traffic records the acquires that the nodes have executed. Excuses take their evidence from it.
+// traffic records the commands for locks that the nodes have executed.
 type traffic struct {
-	mu   sync.Mutex       // guards bids
-	bids map[string][]bid // by name, oldest first
+	mu       sync.Mutex                         // guards all below
+	bids     map[string][]bid                   // by name, oldest first
+	commands [vote.MaxNodes][]fakenode.Executed // by node, oldest first
 }
 
-// add records a command of a node, if it is an acquire.
+// add records a command of a node, if it names an owner token.
 func (t *traffic) add(node int, e fakenode.Executed) {
 	at := slices.IndexFunc(e.Args, isOwnerToken)
-	if e.Script != "acquire" || at < 0 {
+	if at < 0 {
 		return
 	}
 	name, token := e.Args[0], e.Args[at]
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.commands[node] = append(t.commands[node], e)
+	if e.Script != "acquire" {
+		return
+	}
 	if t.bids == nil {
 		t.bids = make(map[string][]bid)
 	}
@@ -47,6 +52,20 @@ func (t *traffic) add(node int, e fakenode.Executed) {
 	} else if !b.granted.Has(node) {
 		b.refused |= 1 << node
 	}
+}
+
+// commandsOf returns the commands of a node, oldest first.
+func (t *traffic) commandsOf(node int) []fakenode.Executed {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Clip(t.commands[node])
+}
+
+// hasAccepted reports whether a command with an owner token has succeeded on a node.
+func (t *traffic) hasAccepted(node int, owner string) bool {
+	return slices.ContainsFunc(t.commandsOf(node), func(e fakenode.Executed) bool {
+		return strings.HasPrefix(e.Reply, "+") && slices.Contains(e.Args, owner)
+	})
 }
 
 // bidsFor returns the bids for a name, oldest first.
