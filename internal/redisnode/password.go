@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"unicode"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -25,7 +26,7 @@ var loginReply = regexp.MustCompile(`(?i:command\W+(auth|hello)\b)['"\x60]?` +
 // parsedStart matches the start of a reply on which the client acts. It must stay, even if the
 // password is a word such as "redis" or "default".
 var parsedStart = regexp.MustCompile(
-	`^((MOVED|ASK) \d+ \S+|section \(\w+\) ` + unknownSection + `|[A-Z]+ )`)
+	`^((MOVED|ASK) \d+ \S+|section \(\w+\) ` + unknownSection + `|redis: nil|[A-Z]+ )`)
 
 // passwordStart is how many characters identify a long password, which a server may shorten.
 const passwordStart = 12
@@ -81,13 +82,15 @@ func safePart(text, password string) string {
 }
 
 // indexPassword returns where text has the password, or -1. A short password does not count as a
-// part of a longer word.
+// part of a longer word or number.
 func indexPassword(text, password string) int {
 	password = strings.TrimSpace(password) // Redis replaces a line break
 	if len(password) >= passwordStart {
 		return strings.Index(text, password[:passwordStart])
 	}
-	isWordAt := func(i int) bool { return i >= 0 && i < len(text) && isLetter(rune(text[i])) }
+	isWordAt := func(i int) bool {
+		return i >= 0 && i < len(text) && (isLetter(rune(text[i])) || unicode.IsDigit(rune(text[i])))
+	}
 	for i := 0; i < len(text) && password != ""; i++ {
 		if strings.HasPrefix(text[i:], password) && !isWordAt(i-1) && !isWordAt(i+len(password)) {
 			return i

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/redis/go-redis/v9"
 )
 
 type wholeReply string
@@ -47,9 +49,17 @@ func TestAPasswordThatIsACommonWordChangesNoUsualError(t *testing.T) {
 		"default":  wholeReply("section (default) is not supported"),
 		"o":        wholeReply("OOM command not allowed"),
 		"cache":    errors.New("lookup cache: no such host"),
+		"123":      wholeReply("ERR Error running script (call to f_51237e): @user_script:4: -OOM"),
 	} {
 		if got := hidePassword(err, password); got != err {
 			t.Errorf("got %q, want %q", got, err)
 		}
+	}
+}
+
+func TestANilThatAHookHasWrappedOutlastsThePasswordRedis(t *testing.T) {
+	t.Parallel()
+	if got := hidePassword(fmt.Errorf("hook: %w", redis.Nil), "redis"); !errors.Is(got, redis.Nil) {
+		t.Errorf("got %q, want redis.Nil", got)
 	}
 }
