@@ -2,7 +2,7 @@ package seeded
 
 import "math"
 
-// Cap returns how many of a run's scenarios may hit a stated limit of the guarantees, such as a
+// Cap returns how many of a run's scenarios may hit a known limit of the product, such as a
 // rare race, which the given share of all scenarios hits. New seeds find such a race now and then,
 // and that must not fail the run. By chance, fewer than one run in 1,000 exceeds the cap. With a
 // share of 0.1 %, it is 2 of 50 scenarios, and 10 of 3,000.

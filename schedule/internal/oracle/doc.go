@@ -8,10 +8,11 @@
 //	Test                  Seeds       Programs  Rules
 //	TestPrograms          1 to 3,000  any       the audit and the comparison
 //	TestSafety            new         any       only safety, without allowances
-//	TestOrdinaryPrograms  new         ordinary  the audit
+//	TestOrdinaryPrograms  new         ordinary  the audit and the comparison
 //
-// Safety means no second start, overlap, run in a pause, double report, false report of a miss,
-// panic or blocked goroutine. ordinary_test.go says which programs are ordinary.
+// Safety means no second start, overlap, falling token, run in a pause, double report, panic or
+// blocked goroutine, and no report of a miss for a tick that ran or was paused. ordinary_test.go
+// says which programs are ordinary.
 //
 // The other rules do not model each race between rare options, so new seeds of TestPrograms would
 // raise false alarms. The price is that a rare lost tick under such options can go unfound.

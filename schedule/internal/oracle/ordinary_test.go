@@ -8,11 +8,11 @@ import (
 )
 
 // drawOrdinary draws what most services are: recurring jobs without bounds or an operator, through
-// deploys, crashes and reloads at the worst moments.
+// deploys, crashes and reloads. As in draw, the program of an even seed is eventful.
 func drawOrdinary(seed uint64) program {
 	random := rand.New(rand.NewPCG(seed, 1))
 	for { // many programs fit
-		d := &drawer{Rand: random, program: program{Eventful: true}, ordinaryJobs: true}
+		d := &drawer{Rand: random, program: program{Eventful: seed%2 == 0}, ordinaryJobs: true}
 		if p := d.drawProgram(); p.isOrdinary() {
 			return p
 		}
@@ -26,7 +26,7 @@ func (p program) isOrdinaryJob(j job) bool {
 func (p program) isOrdinary() bool {
 	isRare := func(a action) bool {
 		keepsQueue := a.Verb == stopJobs && p.isCrowded(gocron.LimitModeWait)
-		return a.Verb == edit || a.Verb == remove || keepsQueue
+		return keepsQueue || slices.Contains([]verb{edit, remove, removeByTag, cancelContext}, a.Verb)
 	}
 	return p.LimitMode != gocron.LimitModeReschedule && len(p.commands) == 0 &&
 		!slices.ContainsFunc(p.actions, isRare) && !slices.ContainsFunc(p.jobs, p.mayOverflowHistory)
