@@ -230,7 +230,7 @@ func ExampleLock_Token() {
 }
 
 // Detach and Resume pass a held lock to another process, for example across a restart. Use each
-// handle only once, and within its TTL. If a queue can deliver it twice, drop the second delivery.
+// handle only once, and before Until. If a queue can deliver it twice, drop the second delivery.
 func ExampleLock_Detach() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()

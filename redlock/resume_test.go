@@ -91,3 +91,16 @@ func TestALockThatIsHandedOnSurvivesTheFailureOfEachNode(t *testing.T) {
 		})
 	}
 }
+
+func TestAHandleKeepsANodeThatHasMissedOneRenewal(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		a, b := f.warmUser(), f.warmUser()
+		l := f.mustLock(a, "k", redlock.WithoutRenewal())
+		a.cut(2)
+		f.wantErr(l.Extend(f.Context()))
+		time.Sleep(2 * defaultTimeout)
+		b.cut(0)
+		f.wantHeld(f.handOn(l, b))
+	})
+}

@@ -61,12 +61,10 @@ func (t *traffic) commandsOf(node int) []fakenode.Executed {
 	return slices.Clip(t.commands[node])
 }
 
-// hasAccepted reports whether a command with an owner token has succeeded on a node. It skips that
-// many of the node's first commands.
-func (t *traffic) hasAccepted(node int, owner string, skip int) bool {
-	return slices.ContainsFunc(t.commandsOf(node)[skip:], func(e fakenode.Executed) bool {
-		succeeded := strings.HasPrefix(e.Reply, "+") || strings.HasPrefix(e.Reply, "=")
-		return succeeded && slices.Contains(e.Args, owner)
+// hasAccepted reports whether a command with an owner token has succeeded on a node.
+func (t *traffic) hasAccepted(node int, owner string) bool {
+	return slices.ContainsFunc(t.commandsOf(node), func(e fakenode.Executed) bool {
+		return strings.HasPrefix(e.Reply, "+") && slices.Contains(e.Args, owner)
 	})
 }
 
