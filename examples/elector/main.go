@@ -28,7 +28,8 @@ func main() {
 	client := must(redlock.New(redlock.Config{Addrs: addrs, Prefix: "shop:"}))
 	defer client.Close()
 	elector := must(schedule.NewElector(client, "cron", schedule.WithTakeover(30*time.Second)))
-	scheduler := must(gocron.NewScheduler(gocron.WithDistributedElector(elector)))
+	scheduler := must(gocron.NewScheduler(gocron.WithDistributedElector(elector),
+		gocron.WithLocation(time.UTC)))
 	must(scheduler.NewJob(gocron.CronJob("*/30 * * * * *", true), // true: with a field for seconds
 		gocron.NewTask(func() { log.Print("sending the newsletter") })))
 	scheduler.Start()
