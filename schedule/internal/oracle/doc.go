@@ -15,7 +15,8 @@
 // says which programs are ordinary.
 //
 // The other rules do not model each race between rare options, so new seeds of TestPrograms would
-// raise false alarms. The price is that a rare lost tick under such options can go unfound.
+// raise false alarms. The price is that a rare lost tick under such options can go unfound. So can
+// a run at a time when the job was not due.
 //
 // # The audit
 //
