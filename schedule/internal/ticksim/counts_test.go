@@ -74,14 +74,16 @@ func (c *counts) excuse(e *excuse) {
 	c.excuses[e.what]++
 }
 
-// excuseSeed records that the simulation of a seed has needed an excuse.
+// excuseSeed records that a seed has needed an excuse. A seed with two scenarios counts once.
 func (c *counts) excuseSeed(e *excuse, seed uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.seeds == nil {
 		c.seeds = make(map[*excuse][]uint64)
 	}
-	c.seeds[e] = append(c.seeds[e], seed)
+	if !slices.Contains(c.seeds[e], seed) {
+		c.seeds[e] = append(c.seeds[e], seed)
+	}
 }
 
 // excuseUnreported counts a tick that has no result and no report, and its excuse.
