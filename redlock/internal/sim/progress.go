@@ -90,7 +90,7 @@ func (cl *cluster) runContest() {
 	for name, n := range c.winners {
 		switch {
 		case n > 0:
-		case c.undecided[name]:
+		case c.undecided[name], c.lookedHeld(name):
 			c.judgeNoWinner(name)
 		default:
 			cl.checker.violation("no contender won %s, and all got ErrHeld", name)
