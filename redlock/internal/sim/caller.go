@@ -28,7 +28,7 @@ var allCalls = []func(*caller){
 	func(c *caller) { c.take("try", c.client.TryLock, c.randomName()) },
 	func(c *caller) { c.take("try", c.client.TryLock, c.ownName()) },
 	func(c *caller) { c.take("lock", c.client.Lock, c.randomName()) },
-	func(c *caller) { c.take("try any", anySlot(c.client.TryLockAny), c.randomName()) },
+	(*caller).tryAny,
 	func(c *caller) { c.take("lock any", anySlot(c.client.LockAny), c.randomName()) },
 	(*caller).do,
 	(*caller).doAll,
@@ -44,6 +44,12 @@ func anySlot(take takeFunc[[]string]) takeFunc[string] {
 	return func(ctx context.Context, name string, opts ...redlock.LockOption) (*redlock.Lock, error) {
 		return take(ctx, redlock.Slots(name, 2), opts...)
 	}
+}
+
+// tryAny tries two slots in a random order, so the other slot can use up the time for the name.
+func (c *caller) tryAny() {
+	c.lateName = c.randomName()
+	c.take("try any", anySlot(c.client.TryLockAny), c.lateName)
 }
 
 // call calls f with a random deadline, and checks whom its error blames.

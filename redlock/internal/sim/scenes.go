@@ -20,7 +20,21 @@ func (s *stage) hotName() {
 		s.requireProgress(s.holder.name, "cannot unlock "+l.Name(), l.Unlock(context.Background()))
 	}
 	time.Sleep(ampleTrips * s.trip())
+	s.awaitLaggingNodes()
 	s.checker.CheckNoLocks(s.nodes, "after all callers have released their locks")
+}
+
+// awaitLaggingNodes waits while nodes still execute commands for locks, for up to NodeTimeout. The
+// majority sets the pace of a hot name, so a slower node can be many round trips behind.
+func (s *stage) awaitLaggingNodes() {
+	const quietTrips = 5
+	for end := time.Now().Add(s.NodeTimeout); time.Now().Before(end); {
+		before := s.traffic.count()
+		time.Sleep(quietTrips * s.trip())
+		if s.traffic.count() == before {
+			return
+		}
+	}
 }
 
 // oldPrimary promotes the Redis replicas of most nodes. The holder stays connected to the old

@@ -61,6 +61,14 @@ func (t *traffic) commandsOf(node int) []fakenode.Executed {
 	return slices.Clip(t.commands[node])
 }
 
+// count returns the number of commands of all nodes.
+func (t *traffic) count() (n int) {
+	for node := range len(t.commands) {
+		n += len(t.commandsOf(node))
+	}
+	return n
+}
+
 // hasAccepted reports whether a command with an owner token has succeeded on a node.
 func (t *traffic) hasAccepted(node int, owner string) bool {
 	return slices.ContainsFunc(t.commandsOf(node), func(e fakenode.Executed) bool {
