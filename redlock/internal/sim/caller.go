@@ -19,8 +19,9 @@ const (
 // A caller is one request of a service. It makes one call, and briefly holds what it wins.
 type caller struct {
 	*actor
-	kept     []*redlock.Lock // see stage
-	lateName string          // gets only the time that the wait for another name has left
+	kept       []*redlock.Lock // see stage
+	lateName   string          // gets only the time that the wait for another name has left
+	triesSlots bool            // split votes for one slot can use up the time for the other
 }
 
 // allCalls are the kinds of calls.
@@ -46,10 +47,9 @@ func anySlot(take takeFunc[[]string]) takeFunc[string] {
 	}
 }
 
-// tryAny tries two slots in a random order, so the other slot can use up the time for the name.
 func (c *caller) tryAny() {
-	c.lateName = c.randomName()
-	c.take("try any", anySlot(c.client.TryLockAny), c.lateName)
+	c.triesSlots = true
+	c.take("try any", anySlot(c.client.TryLockAny), c.randomName())
 }
 
 // call calls f with a random deadline, and checks whom its error blames.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/seeded"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -59,6 +60,17 @@ func TestOnlyALateMajorityLeavesARaceSplit(t *testing.T) {
 		cl.traffic.bids = map[string][]bid{"a": {split, {began: split.began.Add(after), granted: 0b011}}}
 		if got := cl.stayedSplit("a"); got != want {
 			t.Errorf("a majority after %v: got %t, want %t", after, got, want)
+		}
+	}
+}
+
+func TestOnlyAMajorityWithAFailingNodeMayLookHeld(t *testing.T) {
+	t.Parallel()
+	cl := &cluster{Scenario: &Scenario{Nodes: 3, Conditions: seeded.Conditions{Minority: []int{2}}}}
+	for granted, want := range map[vote.Set]bool{0b101: true, 0b011: false, 0b100: false} {
+		cl.traffic.bids = map[string][]bid{"a": {{granted: granted}}}
+		if got := cl.lookedHeld("a"); got != want {
+			t.Errorf("granted by %03b: got %t, want %t", granted, got, want)
 		}
 	}
 }
