@@ -18,5 +18,8 @@ func Cap(share float64, scenarios uint64) int {
 		logFactorial, _ := math.Lgamma(float64(hits + 1))
 		covered += math.Exp(float64(hits)*math.Log(mean) - mean - logFactorial)
 	}
+	if mean > 0 {
+		return max(hits, 1) // a seed that passes among many must also pass alone
+	}
 	return hits
 }
