@@ -171,11 +171,11 @@ func TestRedlockWaitsForRedsync(t *testing.T) {
 	ours, other := f.bothLibraries(redlock.Config{TTL: time.Minute, NodeTimeout: 3 * time.Second})
 	// By default redsync gives a node 5 % of the expiry to answer, which is too little on a busy
 	// machine.
-	m := other.NewMutex("job", redsync.WithExpiry(3*time.Second), redsync.WithTries(1),
+	m := other.NewMutex("job", redsync.WithExpiry(ttl), redsync.WithTries(1),
 		redsync.WithTimeoutFactor(0.5))
 	f.must(m.Lock())
 	until := m.Until()
-	l := f.lockWithin(20*time.Second, ours, "job")
+	l := f.lockWithin(ttl+20*time.Second, ours, "job")
 	if time.Now().Before(until) {
 		t.Errorf("redlock got the lock %v before redsync's validity ended", time.Until(until))
 	}
