@@ -22,11 +22,17 @@ type warningHandler struct {
 	process *process
 }
 
-func (h warningHandler) Handle(ctx context.Context, r slog.Record) error {
+// valuesOf returns the attributes of a log line by their keys.
+func valuesOf(r slog.Record) map[string]slog.Value {
 	values := make(map[string]slog.Value)
 	for a := range r.Attrs {
 		values[a.Key] = a.Value
 	}
+	return values
+}
+
+func (h warningHandler) Handle(ctx context.Context, r slog.Record) error {
+	values := valuesOf(r)
 	if former, ok := values["former_schedule"]; ok && !h.process.dead.Load() {
 		h.process.onWarning(former.String(), warning{job: values["job"].String(), at: time.Now(),
 			first: values["first"].Time(), last: values["last"].Time(),

@@ -1,0 +1,55 @@
+package ticksim
+
+import (
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/seeded"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// quickJobViolations checks a bound Locker's job of each second beside a flapping node. lose records
+// what has happened to each of its ticks.
+func quickJobViolations(t *testing.T, ticks int, lose func(*progressChecker, tickID)) (n int) {
+	m := &mix{Use: useLocker, Jobs: 1, Every: time.Second,
+		Conditions: seeded.Conditions{Fault: seeded.Flaps, Trips: []time.Duration{time.Millisecond}}}
+	seeded.Simulate(t, 0, func(trace *seeded.Trace) []string {
+		cl := &cluster{scenario: &scenario{mix: m}, counts: new(counts), trace: trace}
+		c := newProgressChecker(cl, nil)
+		for range ticks {
+			time.Sleep(m.Every)
+			c.due = append(c.due, time.Now())
+			lose(c, tickID{"job-0", time.Now().UnixMilli()})
+		}
+		n = len(c.check())
+		return nil
+	})
+	return n
+}
+
+func TestOnlyOneTickOfAQuickJobMayStayUndecided(t *testing.T) {
+	t.Parallel()
+	for ticks, want := range map[int]int{1: 0, 3: 2} {
+		got := quickJobViolations(t, ticks, func(c *progressChecker, id tickID) {
+			c.answers[id] = []hookAnswer{{by: "r1", err: schedule.ErrTickUndecided}}
+			c.committers[id] = "r1"
+		})
+		if got != want {
+			t.Errorf("%d undecided ticks: got %d violations, want %d", ticks, got, want)
+		}
+	}
+}
+
+func TestAnUnreportedLossNeedsTheWarningOfItsReplica(t *testing.T) {
+	t.Parallel()
+	for warnedBy, want := range map[string]int{"r1": 0, "r2": 1} {
+		got := quickJobViolations(t, 1, func(c *progressChecker, id tickID) {
+			c.onReplaced("r1")
+			c.tasks[id] = []mixedTask{{by: "r1"}}
+			c.warned[id] = []string{warnedBy}
+		})
+		if got != want {
+			t.Errorf("a warning of %s: got %d violations, want %d", warnedBy, got, want)
+		}
+	}
+}
