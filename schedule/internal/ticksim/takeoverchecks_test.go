@@ -228,7 +228,7 @@ func (s *takeoverScene) compareElections(run gocronCall, other *takeoverScene) s
 	theirs := other.termAt(run.answered)
 	same := func(t leaderTerm) bool {
 		return t.by == theirs.by && t.after == theirs.after &&
-			(t.began-theirs.began).Abs() < time.Second
+			(t.began-theirs.began).Abs() < time.Second && !s.wasEndedByFault(t, run.asked)
 	}
 	switch {
 	case same(s.termAt(run.asked)) && s.lastVictim(run.asked) != other.lastVictim(run.asked):
@@ -239,6 +239,14 @@ func (s *takeoverScene) compareElections(run gocronCall, other *takeoverScene) s
 		return "the same leader was elected a moment later"
 	}
 	return "other leaders were elected"
+}
+
+// wasEndedByFault reports whether a term had ended by the given time, within a TTL of its leader's
+// fault. Two terms that begin a moment apart also renew their leases apart, so the same freeze can
+// end only one of them.
+func (s *takeoverScene) wasEndedByFault(t leaderTerm, by time.Duration) bool {
+	return t.ended > 0 && t.ended <= by &&
+		s.failedWithin(max(t.began, t.ended-redlock.DefaultTTL), t.ended)
 }
 
 // withinGuard reports whether a call would be refused without the option too, because another
