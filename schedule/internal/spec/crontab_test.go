@@ -26,7 +26,7 @@ func FuzzCrontab(f *testing.F) {
 		f.Add(text, false)
 		f.Add(text, true)
 	}
-	now := time.Date(2026, 3, 28, 12, 0, 0, 0, time.UTC)
+	now := time.Date(2020, 3, 28, 12, 0, 0, 0, time.UTC)
 	f.Fuzz(func(t *testing.T, text string, seconds bool) {
 		began := time.Now()
 		s, err := New(gocron.CronJob(text, seconds), time.UTC, now, Bounds{})

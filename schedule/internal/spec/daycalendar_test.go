@@ -17,7 +17,7 @@ import (
 func TestATimeMovedByAClockChangeDoesNotHideAnother(t *testing.T) {
 	t.Parallel()
 	zone := loadZone(t, "Europe/Berlin")
-	day := time.Date(2027, 3, 28, 0, 0, 0, 0, zone)
+	day := time.Date(2021, 3, 28, 0, 0, 0, 0, zone)
 	when := gocron.DailyJob(1, gocron.NewAtTimes(gocron.NewAtTime(2, 30, 0),
 		gocron.NewAtTime(3, 0, 0)))
 	got := timesAfterStart(t, when, zone, Bounds{DSTPolicy: runAfter}, day, day.Add(12*time.Hour))
@@ -31,7 +31,7 @@ func TestATimeMovedByAClockChangeDoesNotHideAnother(t *testing.T) {
 func TestATimeThatIsMovedToTheNextDayIsKnownToEveryReplica(t *testing.T) {
 	t.Parallel()
 	zone := loadZone(t, "America/Nuuk")
-	_, change := time.Date(2027, 1, 1, 0, 0, 0, 0, zone).ZoneBounds()
+	_, change := time.Date(2025, 1, 1, 0, 0, 0, 0, zone).ZoneBounds()
 	when := gocron.DailyJob(1, gocron.NewAtTimes(gocron.NewAtTime(23, 30, 0)))
 	checkStartsAround(t, when, zone, Bounds{DSTPolicy: runAfter}, change)
 }
@@ -42,7 +42,7 @@ func TestDailyWeeklyAndMonthlyTimesMatchGocron(t *testing.T) {
 	long.Test(t)
 	times := gocron.NewAtTimes(gocron.NewAtTime(0, 30, 0), gocron.NewAtTime(2, 30, 0),
 		gocron.NewAtTime(23, 0, 5))
-	from := time.Date(2026, 10, 17, 23, 45, 0, 0, time.UTC)
+	from := time.Date(2020, 10, 17, 23, 45, 0, 0, time.UTC)
 	start, end := from.AddDate(0, 0, 3), from.AddDate(1, 6, 0)
 	for _, name := range []string{"America/New_York", "Europe/Berlin", "America/Havana"} {
 		zone := loadZone(t, name)
@@ -99,7 +99,7 @@ func TestAScheduleWithoutTimesOrDaysIsRejected(t *testing.T) {
 // Beirut, Santiago and Havana skip midnight when daylight saving time starts.
 func TestADailyJobRunsEveryDayInZonesThatSkipMidnight(t *testing.T) {
 	t.Parallel()
-	now := time.Date(2026, 1, 10, 23, 30, 0, 0, time.UTC)
+	now := time.Date(2021, 1, 10, 23, 30, 0, 0, time.UTC)
 	for _, name := range []string{"UTC", "Europe/Berlin", "Asia/Beirut", "America/Santiago",
 		"America/Havana"} {
 		zone, err := time.LoadLocation(name)

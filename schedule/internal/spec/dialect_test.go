@@ -15,7 +15,8 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-var dialectNow = time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC)
+// dialectNow is years ago, because warnings and next times look ahead in real zones.
+var dialectNow = time.Date(2020, 6, 1, 0, 0, 0, 0, time.UTC)
 
 func specOfCrontab(text string) (Spec, error) {
 	return New(gocron.CronJob(text, true), time.UTC, dialectNow, Bounds{})

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/testing/testzone"
 )
 
 // wantWarning checks that a warning contains want, or that there is none if want is empty.
@@ -77,7 +79,7 @@ func TestTheAutumnWarningFollowsStartAndStop(t *testing.T) {
 		"never starts":        {dialectNow, Bounds{StartAt: dialectNow.AddDate(8000, 0, 0)}, 0},
 		"late in a leap year": {time.Date(2040, 11, 15, 0, 0, 0, 0, time.UTC), Bounds{}, 1},
 	} {
-		s, err := New(gocron.CronJob("TZ=Europe/Berlin 0,30 2 * * *", false), time.UTC, c.now, c.bounds)
+		s, err := New(gocron.CronJob("0,30 2 * * *", false), testzone.Berlin, c.now, c.bounds)
 		if err != nil || len(s.Warnings) != c.want {
 			t.Errorf("%s: got %q, %v, want %d warnings", name, s.Warnings, err, c.want)
 		}

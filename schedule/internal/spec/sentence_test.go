@@ -85,8 +85,8 @@ func TestASentencePromisesOnlyTicksThatExist(t *testing.T) {
 func TestASentenceExcludesATickAtTheStop(t *testing.T) {
 	t.Parallel()
 	for after, want := range map[time.Duration]string{
-		48 * time.Hour: "every day at 00:00, until just before 3 June 2026 at 00:00 UTC",
-		49 * time.Hour: "every day at 00:00, until 3 June 2026 at 01:00 UTC",
+		48 * time.Hour: "every day at 00:00, until just before 3 June 2020 at 00:00 UTC",
+		49 * time.Hour: "every day at 00:00, until 3 June 2020 at 01:00 UTC",
 	} {
 		bounds := Bounds{StopAt: dialectNow.Add(after)}
 		s, err := New(gocron.CronJob("@daily", false), time.UTC, dialectNow, bounds)

@@ -26,7 +26,7 @@ const (
 // noonsBeforeClockChange has noon in New York on the day before each daylight saving change.
 var noonsBeforeClockChange = []time.Time{
 	time.Date(2026, 10, 31, 16, 0, 0, 0, time.UTC), // clocks go back at 06:00 UTC
-	time.Date(2027, 3, 13, 17, 0, 0, 0, time.UTC),  // clocks go forward at 07:00 UTC
+	time.Date(2026, 3, 7, 17, 0, 0, 0, time.UTC),   // clocks go forward at 07:00 UTC
 }
 
 // A scenario holds the parameters of one simulation, as its seed determines them.
