@@ -22,10 +22,11 @@ type verdict struct {
 	retry        retry    // zero if the demo did not interrupt the billing job
 	violations   []string // broken guarantees
 	omitted      []string // faults that the demo could not inject, and why
+	abandoned    int      // those of them that found no target in time
 	recoveries   []string // the repeats and the takeover that have saved a tick
 	remarks      []string // on other ticks that did not simply succeed
 	overdue      int      // repeats that should have started by the end
-	slowTakeover bool     // a slow machine prevented the takeover
+	slowTakeover bool     // a slow machine prevented the last takeover
 	badTokens    int      // fencing tokens that did not grow
 }
 
@@ -35,6 +36,7 @@ type jobVerdict struct {
 	cut                 int            // a fault or Cancel interrupted the last run
 	repeated            int            // ran again, as its promise allows
 	missed              map[string]int // expected misses, by reason
+	lostToDelays        []string       // the times of those with reasonSlow
 	requested           int            // manual runs and reruns
 	unexplained, strays int            // strays: runs at times that are not in the schedule
 }
@@ -45,23 +47,6 @@ func (v verdict) ok() bool { return len(v.violations) == 0 }
 // violate records a broken guarantee.
 func (v *verdict) violate(format string, args ...any) {
 	v.violations = append(v.violations, fmt.Sprintf(format, args...))
-}
-
-// inconclusive reports whether no tick ran, or a slow machine kept ticks from running. A miss near
-// an injected fault counts for that fault, so a slow run is also inconclusive if most did not run.
-func (v verdict) inconclusive() bool {
-	var due, wiped, ran, slow int
-	for _, j := range v.jobs {
-		due += j.due - j.missed[reasonPaused]
-		wiped += j.missed[reasonWiped]
-		ran += j.once + j.cut + j.repeated + j.twice
-		slow += j.missed[reasonSlow]
-	}
-	if due > 0 && ran == 0 {
-		return true
-	}
-	fellBehind := slow > 0 || v.billing.owed > 0 || v.overdue > 0 || v.slowTakeover || 2*ran < due-wiped
-	return len(v.slow) > 0 && fellBehind
 }
 
 // exitStatus returns the demo's exit status, which is 0 only if the run shows the guarantees.
@@ -169,7 +154,7 @@ func (v *verdict) miss(j *jobVerdict, at time.Time, log jobLog) {
 	case reasons["undecided"] && hit != "":
 		j.missed[reasonUndecided+" ("+hit+")"]++
 	case faultAt(v.slow, at) != "":
-		j.missed[reasonSlow]++
+		j.missByDelay(at)
 	default:
 		j.unexplained++
 		v.violate("%q at %s did not run; replicas said: %s",

@@ -224,6 +224,9 @@ func TestTheTableFitsATerminal(t *testing.T) {
 	faults := []fault{{kind: "redeploy", target: "web-3", from: start.Add(time.Second)}}
 	v := check(jobs[:2], start, start.Add(5*time.Second), records, faults)
 	v.jobs[0].cut = 12
+	for range 9 {
+		v.jobs[0].missByDelay(start)
+	}
 	v.jobs[0].missed[reasonFailed+" (redeploy web-3b)"] = 10
 	v.jobs[0].missed[reasonUndecided+" (redeploy web-3b)"] = 10
 	v.checkUnfinished("prices 12:00:00", taskRun{entry: entry{received: start}})

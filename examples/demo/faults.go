@@ -8,6 +8,10 @@ import (
 	"time"
 )
 
+// faultPatience is how long a kill waits for its target. Only a slow machine needs more than one
+// tick. There, a run of billing can fail and be followed by a backoff of 10 s.
+const faultPatience = 20 * time.Second
+
 // injectFaults injects the faults that follow the wipe, and returns after the last. The seed
 // selects the replicas and nodes that are affected.
 func injectFaults(ctx context.Context, s *cluster, opts options, from time.Time) {
@@ -22,13 +26,13 @@ func injectFaults(ctx context.Context, s *cluster, opts options, from time.Time)
 		do   func()
 	}{
 		// This comes first, to leave time for the repeat.
-		{0, func() { killWinner(ctx, s, 2*prices.every) }},
+		{0, func() { killWinner(ctx, s, faultPatience) }},
 		{0.16, func() { killLeader(ctx, s) }},
 		{0.35, func() { freeze(ctx, s, rng, outageEnd()) }},
 		{0.52, func() { stopNodes(ctx, s, rng, outageEnd()) }},
 		{0.68, func() { redeploy(ctx, s, rng) }},
 		// This comes last, because a second fault in the same tick would cost a backoff of 10 s.
-		{0.78, func() { interruptBilling(ctx, s, at(1).Add(lastRuns)) }},
+		{0.78, func() { interruptBilling(ctx, s, faultPatience) }},
 	}
 	for _, step := range steps {
 		if sleepUntil(ctx, at(step.part)) != nil {
@@ -46,7 +50,7 @@ func killWinner(ctx context.Context, s *cluster, patience time.Duration) {
 		return r != nil
 	})
 	if r == nil {
-		s.omit("no replica was killed: no run began within %v", patience)
+		s.abandon("no replica was killed: no run began within %v", patience)
 		return
 	}
 	kill(ctx, s, r, prices.name)
@@ -89,7 +93,7 @@ func sendKill(s *cluster, r *replica, job string) {
 func freeze(ctx context.Context, s *cluster, rng *rand.Rand, until time.Time) {
 	living := s.running()
 	if len(living) == 0 {
-		s.omit("no replica was frozen: none was running")
+		s.abandon("no replica was frozen: none was running")
 		return
 	}
 	freezeReplica(ctx, s, living[rng.IntN(len(living))], until)
@@ -177,7 +181,7 @@ func switchNode(s *cluster, i int, up bool) {
 func redeploy(ctx context.Context, s *cluster, rng *rand.Rand) {
 	living := s.running()
 	if len(living) == 0 {
-		s.omit("no replica was redeployed: none was running")
+		s.abandon("no replica was redeployed: none was running")
 		return
 	}
 	r := living[rng.IntN(len(living))]

@@ -56,31 +56,48 @@ type takeover struct {
 	killed string // the replica
 }
 
+// successorRun returns the first run of the tick, unless the killed leader has started it.
+func (t takeover) successorRun(records []entry) (run taskRun, found bool) {
+	runs := newJobLog(newsletter.name, records).runsOf(t.tick)
+	if len(runs) == 0 || runs[0].replica == t.killed {
+		return taskRun{}, false
+	}
+	return runs[0], true
+}
+
 // killLead is how long before a tick the leader is killed. Its lease then outlasts the tick.
 const killLead = 500 * time.Millisecond
 
-// killLeader kills the leader just before one of the next two ticks of newsletter. It starts a
-// replacement only after the takeover, because a replica cannot take over a tick older than itself.
+// killLeader kills the leader just before a tick of newsletter. If no successor takes that tick
+// over, as on a slow machine, it tries again until faultPatience has passed. Each try is checked.
 func killLeader(ctx context.Context, s *cluster) {
-	for range 2 {
+	killed := false
+	for end := time.Now().Add(faultPatience); time.Now().Before(end) && !s.wasTakenOver(); {
 		tick := newsletter.nextTick(time.Now().Add(killLead))
 		if sleepUntil(ctx, tick.Add(-killLead)) != nil {
 			return
 		}
-		leader := s.beginTakeover(tick)
-		if leader == "" {
-			continue
+		if leader := s.beginTakeover(tick); leader != "" {
+			killBeforeTick(ctx, s, leader, tick)
+			killed = true
 		}
-		endFault, endScene := s.beginFault("kill", leader), s.beginScene(leaderScene(leader))
-		sendKill(s, s.replicaNamed(leader), "")
-		_ = sleepUntil(ctx, time.Now().Add(ttl))
-		poll(ctx, time.Until(tick.Add(takeoverLimit)), s.wasTakenOver)
-		endFault()
-		endScene()
-		replace(ctx, s)
-		return
 	}
-	s.omit("no leader was killed: there was none, or no standby was ready")
+	if !killed {
+		s.abandon("no leader was killed: there was none, or no standby was ready")
+	}
+}
+
+// killBeforeTick kills the leader. It starts a replacement only after the takeover, because a
+// replica cannot take over a tick older than itself.
+func killBeforeTick(ctx context.Context, s *cluster, leader string, tick time.Time) {
+	endFault := s.beginFault("kill", leader)
+	endScene := s.beginScene(leaderScene(leader))
+	sendKill(s, s.replicaNamed(leader), "")
+	_ = sleepUntil(ctx, time.Now().Add(ttl))
+	poll(ctx, time.Until(tick.Add(takeoverLimit)), s.wasTakenOver)
+	endFault()
+	endScene()
+	replace(ctx, s)
 }
 
 // beginTakeover chooses the tick for the takeover, and returns the leader to kill. It returns "" if
@@ -93,23 +110,27 @@ func (s *cluster) beginTakeover(tick time.Time) (leader string) {
 	if leader == "" || starting {
 		return ""
 	}
-	s.takeover = takeover{tick: tick, killed: leader}
+	s.takeovers = append(s.takeovers, takeover{tick: tick, killed: leader})
 	return leader
 }
 
 func (s *cluster) wasTakenOver() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(newJobLog(newsletter.name, s.records).runsOf(s.takeover.tick)) > 0
+	return slices.ContainsFunc(s.takeovers, func(t takeover) bool {
+		_, found := t.successorRun(s.records)
+		return found
+	})
 }
 
 // checkTakeover checks that a successor ran the tick. Only a slow machine excuses a miss.
 func (v *verdict) checkTakeover(t takeover, records []entry) {
-	switch runs := newJobLog(newsletter.name, records).runsOf(t.tick); {
-	case len(runs) > 0 && runs[0].replica != t.killed:
+	switch run, found := t.successorRun(records); {
+	case found:
+		v.slowTakeover = false
 		v.recoveries = append(v.recoveries, fmt.Sprintf(
 			"%s %s: leader %s was killed; %s ran it %v late", newsletter.name, clockTime(t.tick),
-			t.killed, runs[0].replica, runs[0].received.Sub(t.tick).Round(100*time.Millisecond)))
+			t.killed, run.replica, run.received.Sub(t.tick).Round(100*time.Millisecond)))
 	case faultAt(v.slow, t.tick) != "":
 		v.slowTakeover = true
 	default:
@@ -129,7 +150,7 @@ func (v *verdict) missOnLeader(j *jobVerdict, at time.Time) {
 	case hit != "" && !steady && len(v.terms) > 0:
 		j.missed[reasonNoLeader+" ("+hit+")"]++
 	case faultAt(v.slow, at) != "":
-		j.missed[reasonSlow]++
+		j.missByDelay(at)
 	default:
 		j.unexplained++
 		v.violate("%q at %s did not run on any leader", j.name, clockTime(at))

@@ -73,10 +73,21 @@ func TestASuccessorMustTakeTheTickOver(t *testing.T) {
 		"it does not":         {status: 1},
 		"the machine is slow": {records: stalled("web-2", 3, time.Second), status: 3},
 	} {
-		v := (&cluster{records: tc.records, takeover: takeover{second(3), "web-1"}}).verdict()
+		v := (&cluster{records: tc.records, takeovers: []takeover{{second(3), "web-1"}}}).verdict()
 		wantOnly(t, name, v.recoveries, tc.recovery)
 		if got := v.exitStatus(); got != tc.status {
 			t.Errorf("%s: got exit status %d, want %d", name, got, tc.status)
+		}
+	}
+}
+
+func TestASecondTakeoverReplacesOnlyOneThatADelayHasCost(t *testing.T) {
+	t.Parallel()
+	for want, delays := range map[int][]entry{0: stalled("web-2", 3, time.Second), 1: nil} {
+		s := &cluster{records: join(delays, ran(newsletter, 9, "web-3", 0)),
+			takeovers: []takeover{{second(3), "web-1"}, {second(9), "web-2"}}}
+		if got := s.verdict().exitStatus(); got != want {
+			t.Errorf("with %d delays: got exit status %d, want %d", len(delays), got, want)
 		}
 	}
 }

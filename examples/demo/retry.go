@@ -8,15 +8,14 @@ import (
 )
 
 // interruptBilling kills the next replica that inserts a charge, and waits for that tick's
-// commit. It stops waiting at until, so that it does not prolong the demo. The replica is not
-// replaced, because the demo is about to end.
-func interruptBilling(ctx context.Context, s *cluster, until time.Time) {
-	patience := max(time.Until(until), 0).Round(100 * time.Millisecond)
+// commit. Each of the two waits ends after patience. The replica is not replaced, because the demo
+// is about to end.
+func interruptBilling(ctx context.Context, s *cluster, patience time.Duration) {
 	var aborted charge
 	select {
 	case aborted = <-s.accounts.held:
 	case <-time.After(patience):
-		s.omit("%s was not interrupted: no run began within %v", billingJob, patience)
+		s.abandon("%s was not interrupted: no run began within %v", billingJob, patience)
 		return
 	case <-ctx.Done():
 		return
@@ -31,7 +30,7 @@ func interruptBilling(ctx context.Context, s *cluster, until time.Time) {
 	_ = sleepUntil(ctx, expiry)
 	endFault()
 	var r retry
-	poll(ctx, time.Until(until), func() bool {
+	poll(ctx, patience, func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		r = s.retry()

@@ -88,7 +88,7 @@ func TestThePageAndTheTerminalFollowTheInterruptedTick(t *testing.T) {
 func TestAReplicaIsKilledInsideTheTransactionOfBilling(t *testing.T) {
 	t.Parallel()
 	s, _, _ := manualDemo(t, "web-1", "web-2")
-	interruptBilling(t.Context(), s, time.Now().Add(4*time.Minute))
+	interruptBilling(t.Context(), s, 4*time.Minute)
 	// The charge arrives over HTTP, and can overtake the records in the replicas' pipes.
 	poll(t.Context(), time.Minute, func() bool {
 		s.mu.Lock()
@@ -107,6 +107,6 @@ func TestAReplicaIsKilledInsideTheTransactionOfBilling(t *testing.T) {
 func TestTheTableReportsThatBillingWasNotInterrupted(t *testing.T) {
 	t.Parallel()
 	s := new(cluster)
-	interruptBilling(t.Context(), s, time.Now())
+	interruptBilling(t.Context(), s, 0)
 	wantOnly(t, "not shown", s.verdict().omitted, "billing was not interrupted")
 }

@@ -13,13 +13,19 @@ import (
 const (
 	probeInterval = 150 * time.Millisecond
 	slowProbe     = 100 * time.Millisecond // a probe normally takes a few milliseconds
+	// Only every third probe reads from the nodes, which is costly. That is still once in each
+	// NodeTimeout.
+	probesPerRead = 3
 )
 
-// probe reads from the nodes until ctx ends. It writes a record whenever the replica woke up late,
+// probe measures delays until ctx ends. It writes a record whenever the replica woke up late,
 // or the nodes answered late.
 func probe(ctx context.Context, client *redlock.Client, d *recorder) {
-	for last := time.Now(); sleepUntil(ctx, last.Add(probeInterval)) == nil; {
-		_, _ = client.Inspect(ctx, "demo: probe") // a stopped node fails at once
+	last := time.Now()
+	for i := 0; sleepUntil(ctx, last.Add(probeInterval)) == nil; i++ {
+		if i%probesPerRead == 0 {
+			_, _ = client.Inspect(ctx, "demo: probe") // a stopped node fails at once
+		}
 		now := time.Now()
 		if took := now.Sub(last); took > probeInterval+slowProbe {
 			d.write(record{Kind: "slow", At: last.UnixMilli(), Late: took.Microseconds()})
@@ -54,6 +60,12 @@ func slowPeriods(records []entry, injected []fault) (periods []fault) {
 		}
 	}
 	return periods
+}
+
+// missByDelay records a tick that a measured delay has cost.
+func (j *jobVerdict) missByDelay(at time.Time) {
+	j.missed[reasonSlow]++
+	j.lostToDelays = append(j.lostToDelays, clockTime(at))
 }
 
 func (v *verdict) wasSlowAfter(t time.Time) bool {

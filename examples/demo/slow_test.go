@@ -3,6 +3,7 @@ package main
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -65,4 +66,66 @@ func TestOnlyAConclusiveRunPasses(t *testing.T) {
 			t.Errorf("%s: got exit status %d, want %d", name, got, c.want)
 		}
 	}
+}
+
+func TestATickThatADelayHasCostIsNamedAndPasses(t *testing.T) {
+	t.Parallel()
+	records := without(2, stalled("b", 2, time.Second))
+	v := check(jobs[:2], start, second(5), records, nil)
+	terminal, page := showVerdict(v)
+	want := []string{"The guarantees held", "mail-outbox: 1 not run: the machine was too slow",
+		"mail-outbox: the slow machine cost 12:00:02", "This machine is slow"}
+	wantTexts(t, "terminal", terminal, want...)
+	wantTexts(t, "page", page, want...)
+	if got := v.exitStatus(); got != 0 {
+		t.Errorf("got exit status %d, want 0", got)
+	}
+
+	v = check(jobs[:2], start, second(5), join(records, ran(mail, 3, "c", 4)), nil)
+	if got := v.exitStatus(); got != 1 {
+		t.Errorf("with a repeated tick: got exit status %d, want 1", got)
+	}
+}
+
+func TestASlowRunSaysWhyItIsInconclusive(t *testing.T) {
+	t.Parallel()
+	withRuns := func(n int) verdict {
+		return verdict{jobs: []jobVerdict{{name: "often", due: 50, once: 50},
+			{name: "rare", due: 6, once: n, missed: map[string]int{reasonWiped: 1, reasonPaused: 1}}}}
+	}
+	for want, v := range map[string]verdict{
+		"Inconclusive. rare ran only 1 of the 4 ticks": withRuns(1),
+		"The guarantees held":                          withRuns(2),
+		"Inconclusive. Billing still owes":             {billing: billingVerdict{owed: 1}},
+		"Inconclusive. An interrupted run":             {overdue: 1},
+		"Inconclusive. No new leader":                  {slowTakeover: true},
+	} {
+		v.slow = []fault{{}}
+		terminal, _ := showVerdict(v)
+		wantTexts(t, "terminal", terminal, want)
+	}
+}
+
+func TestASlowRunIsInconclusiveIfAFaultFindsNoTarget(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		for name, c := range map[string]struct {
+			inject func(*cluster)
+			want   int
+		}{
+			"kill":              {func(s *cluster) { killWinner(ctx, s, faultPatience) }, 3},
+			"leader":            {func(s *cluster) { killLeader(ctx, s) }, 3},
+			"freeze":            {func(s *cluster) { freeze(ctx, s, nil, start) }, 3},
+			"deploy":            {func(s *cluster) { redeploy(ctx, s, nil) }, 3},
+			"billing":           {func(s *cluster) { interruptBilling(ctx, s, faultPatience) }, 3},
+			"wipe under -redis": {func(s *cluster) { wipeNodes(ctx, s, start) }, 0},
+		} {
+			s := &cluster{records: stalled("web-1", 0, time.Second)}
+			c.inject(s)
+			if got := s.verdict().exitStatus(); got != c.want {
+				t.Errorf("%s: got exit status %d, want %d", name, got, c.want)
+			}
+		}
+	})
 }

@@ -104,8 +104,8 @@ func TestTheDemoIsFollowedToItsVerdict(t *testing.T) {
 // checkTimeline compares the page's history of the most frequent job with the terminal's output.
 func (b tab) checkTimeline(out string) {
 	const ticks = ".axis + .job .tick"
-	if got, want := len(b.texts(ticks)), 36; got != want {
-		b.t.Errorf("mail-outbox has %d ticks, want %d: one for each second", got, want)
+	if got, want := len(b.texts(ticks)), 36; got < want { // delayed faults prolong the demo
+		b.t.Errorf("mail-outbox has %d ticks, want at least %d: one for each second", got, want)
 	}
 	succeeded := b.MustElements(ticks + ".succeeded")
 	if len(succeeded) == 0 && !strings.Contains(out, "Inconclusive") {
