@@ -3,6 +3,7 @@ package redisnode
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -46,6 +47,24 @@ func (n *RedisNode) readQueries(q serverQueries, batch *Batch) {
 	}
 }
 
+// isRenamedOnlyInRead reports whether a hook has renamed the key of serverCount, while a script of
+// the same pipeline still has that key.
+func (q serverQueries) isRenamedOnlyInRead(key string, pipeline []redis.Cmder) bool {
+	if q.serverCount == nil {
+		return false
+	}
+	if sent, ok := q.serverCount.Args()[1].(string); !ok || sent == key {
+		return false
+	}
+	return slices.ContainsFunc(pipeline, func(c redis.Cmder) bool {
+		return slices.Contains(c.Args(), any(key))
+	})
+}
+
+// HookMissedKeys reports whether a hook of the user's client has renamed a key in a plain command
+// of the batch, but not in its scripts. Only a batch with a Record has such a command.
+func HookMissedKeys(b *Batch) bool { return b.hookMissedKeys }
+
 // readInfo returns INFO replication, followed by INFO server if it has no master_replid.
 // serverInfoCmd is nil if the pipeline did not ask for that section; then the next pipeline does.
 func (n *RedisNode) readInfo(replication, serverInfoCmd *redis.StringCmd) (string, error) {
@@ -75,9 +94,14 @@ func (b *Batch) recordReplication(info string, err error) {
 	if b.Replication != "" && b.Identity != "" {
 		was := ParseReplication(b.Replication)
 		if was.Role != "master" || was.Identity != b.Identity {
+			b.spansDatasets = b.spansDatasets || ParseReplication(info).Identity != was.Identity
 			return
 		}
 	}
 	b.Replication = info
 	b.ReplicationErr = err
 }
+
+// SpansDatasets reports whether the batch has kept an INFO although a later pipeline did not show
+// that dataset. Its server may then have restarted before the later replies.
+func SpansDatasets(b *Batch) bool { return b.spansDatasets }
