@@ -23,6 +23,9 @@ func (cl *cluster) injectBriefFaults() {
 	// With only a few kinds in a scenario, each combination of them is frequent in some scenarios.
 	all := cl.briefFaults(r)
 	kinds := []briefFault{cl.restartLater, pick(r, all...), pick(r, all...), pick(r, all...)}
+	if cl.Admits {
+		kinds = append(kinds, cl.flushLater)
+	}
 	if cl.Nodes > 1 && r.IntN(4) > 0 {
 		// This stands for a fault that falls between a node's vote and a later step.
 		n, step := pick(r, cl.nodes...), pick(r, "raise", "extend", "swap", "release")
@@ -57,10 +60,10 @@ func (cl *cluster) injectBriefFaults() {
 	}
 }
 
-// announceCall ends a brief fault that waits for the next call, if there is one.
-func (cl *cluster) announceCall() {
+// announce ends a fault that waits on this channel for an actor's next call, if there is one.
+func announce(call chan<- struct{}) {
 	select {
-	case cl.calling <- struct{}{}:
+	case call <- struct{}{}:
 	default:
 	}
 }
@@ -84,11 +87,7 @@ func (cl *cluster) briefFaults(r *rand.Rand) []briefFault {
 			n.Faults().LoseReplies(fakenode.Chance(r.Uint64(), pick(r, 0.5, 1)))
 			return "losing replies", func() { n.Faults().LoseReplies(nil) }
 		},
-		func(n *fakenode.Node) (string, func()) {
-			cl.counts.Outages.Add(1)
-			n.Faults().Partition(true)
-			return "a partition", func() { n.Faults().Partition(false) }
-		},
+		cl.partition,
 	}
 	if !cl.LateMessages {
 		return kinds
@@ -104,31 +103,26 @@ func (cl *cluster) restartLater(n *fakenode.Node) (what string, end func()) {
 	if cl.ReusesHandles {
 		return "the time before a restart", n.Restart
 	}
-	cl.counts.DataLosses.Add(1)
 	snapshot := n.Snapshot()
-	return "the time that a restart will forget", func() { n.RestartFromSnapshot(snapshot) }
+	return "the time that a restart will forget", func() {
+		cl.beforeLoss(n)
+		n.RestartFromSnapshot(snapshot)
+	}
 }
 
-// injectReplays cuts off one node at a time, often until its keys have expired. The node then
-// restarts from a snapshot, and gets copies of its last requests before any client notices.
-func (cl *cluster) injectReplays(r *rand.Rand) {
-	const copies = 40
-	for cl.pause(upTo(r, 2*cl.TTL)) {
-		i := r.IntN(cl.Nodes)
-		n := cl.nodes[i]
-		_, restart := cl.restartLater(n)
-		n.Faults().Partition(true)
-		cl.checker.record("faults", n.Name()+" takes a snapshot, and is partitioned", nil)
-		cl.pause(upTo(r, 3*cl.TTL/2))
-		restart()
-		cl.checker.record("faults", n.Name()+" restarts from it, and gets copies", nil)
-		commands := cl.traffic.commandsOf(i)
-		for _, e := range commands[max(len(commands)-copies, 0):] {
-			e.Replay()
-		}
-		n.Faults().Partition(false)
-		cl.checker.Check()
+// flushLater is a briefFault that ends with a flush.
+func (cl *cluster) flushLater(n *fakenode.Node) (what string, end func()) {
+	return "the time before a flush", func() {
+		cl.beforeLoss(n)
+		n.Flush()
 	}
+}
+
+// partition is a briefFault that cuts a node off from all clients.
+func (cl *cluster) partition(n *fakenode.Node) (what string, end func()) {
+	cl.counts.Outages.Add(1)
+	n.Faults().Partition(true)
+	return "a partition", func() { n.Faults().Partition(false) }
 }
 
 // pause waits for d, and reports whether the actors are still running.

@@ -45,6 +45,18 @@ func (r rival) acquires(f fakenode.Fork) bool {
 	return succeeds(f, acquire.Command())
 }
 
+// acquiresAfterAny runs late requests in order, and reports whether the fork grants the name after
+// one of them.
+func (r rival) acquiresAfterAny(f fakenode.Fork, late []fakenode.Request) bool {
+	for _, request := range late {
+		_, _ = f.Run(request)
+		if r.acquires(f) {
+			return true
+		}
+	}
+	return false
+}
+
 // resumes reports whether the fork accepts the handle of an owner token.
 func (r rival) resumes(f fakenode.Fork, owner string) bool {
 	return succeeds(f, nodetest.Swap(r.keys, owner, rivalToken, r.ttl, unharmed))

@@ -2,11 +2,13 @@ package sim
 
 import (
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/nodetest"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -32,6 +34,19 @@ func threatOf(r fakenode.Request, owner string) threat {
 	return threat{script: r.Script.Name, leaves: f.TTL(name)}
 }
 
+// harmsCounter reports whether a request lowers a larger fencing counter or shortens its TTL, while
+// this owner token has the key. For "", the name is free.
+func harmsCounter(r fakenode.Request, owner string) bool {
+	const larger = 1 << 52 // than every token
+	f, next := fakenode.Blank(), rival{keys: nodetest.KeysOf("", r.Args[0])}
+	if owner != "" {
+		f.Set(next.keys.Lock, owner, unharmed)
+	}
+	f.SetHash(next.keys.Hash, map[string]string{"token": strconv.FormatUint(larger, 10)}, unharmed)
+	_, _ = f.Run(r)
+	return next.counter(f) < larger || f.TTL(next.keys.Hash) < unharmed
+}
+
 func worse(a, b threat) threat {
 	if b.leaves < a.leaves {
 		return b
@@ -41,12 +56,15 @@ func worse(a, b threat) threat {
 
 // threats remembers the requests that were ever sent to one node, even the lost ones. Each is tried
 // on the keys of the owner tokens that it names. The first request of each script also stands for
-// what that script does to the keys of other owners.
+// what that script does to the keys of other owners, and to fencing counters.
 type threats struct {
 	mu       sync.Mutex // guards all below
 	byOwner  map[string]*ownRequests
 	scripts  map[*script.Script]bool // that were tried on another owner's key
 	toOthers threat
+
+	toCounters string             // a script that harms a fencing counter, or ""
+	admissions []fakenode.Request // distinct, oldest first
 }
 
 // ownRequests are the distinct requests that name one owner token. They are tried on demand,
@@ -69,6 +87,9 @@ func (t *threats) add(r fakenode.Request) {
 	isSame := func(other fakenode.Request) bool {
 		return other.Script == r.Script && slices.Equal(other.Args, r.Args)
 	}
+	if r.Script == script.Admit && !slices.ContainsFunc(t.admissions, isSame) {
+		t.admissions = append(t.admissions, r)
+	}
 	for _, arg := range r.Args {
 		if !isOwnerToken(arg) {
 			continue
@@ -79,6 +100,9 @@ func (t *threats) add(r fakenode.Request) {
 		if !t.scripts[r.Script] {
 			t.scripts[r.Script] = true
 			t.toOthers = worse(t.toOthers, threatOf(r, rivalToken))
+			if harmsCounter(r, arg) || harmsCounter(r, rivalToken) || harmsCounter(r, "") {
+				t.toCounters = r.Script.Name
+			}
 		}
 	}
 }
@@ -93,6 +117,22 @@ func (t *threats) worst(owner string) threat {
 	}
 	own.tried = len(own.all)
 	return worse(own.worst, t.toOthers)
+}
+
+// counterThreat returns the name of a script whose late copy harms a fencing counter, or "".
+func (t *threats) counterThreat() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.toCounters
+}
+
+// admissionsOf returns the admissions that were ever sent for a dataset, oldest first.
+func (t *threats) admissionsOf(identity string) []fakenode.Request {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(t.admissions), func(r fakenode.Request) bool {
+		return !slices.Contains(r.Args, identity)
+	})
 }
 
 // of returns the requests of an owner. Called with t.mu held.
