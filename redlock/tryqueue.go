@@ -2,9 +2,13 @@ package redlock
 
 import (
 	"container/list"
+	"context"
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // tryQueues lets only one of a client's TryLock calls for a name ask the nodes at a time. Its
@@ -38,6 +42,58 @@ type tryResult struct {
 	err *RoundError // for the waiting calls
 	won bool
 	ttl time.Duration
+}
+
+// awaitTry waits behind another call's try, and returns nil if this call is to ask the nodes.
+func (c *Client) awaitTry(
+	ctx context.Context, name string, call *queuedTry, calledAt time.Time,
+) error {
+	var shared *RoundError
+	select {
+	case shared = <-call.answer: // also after Close, which ends the call that asks
+	case <-time.After(clock.TimerDelay(c.cfg.limits.ForTry(call.ttl))):
+		shared = c.giveUpTry(ctx, name, call)
+	case <-ctx.Done():
+		shared = c.giveUpTry(ctx, name, call)
+	}
+	if shared == nil {
+		return nil
+	}
+	e := shared.clone()
+	c.cfg.Observer.round(Round{Op: "lock", Name: name, Votes: e.Votes, Nodes: e.Nodes,
+		Took: time.Since(calledAt), Err: e})
+	return e
+}
+
+// giveUpTry ends the wait of a call that has run out of time, and returns its error.
+func (c *Client) giveUpTry(ctx context.Context, name string, call *queuedTry) *RoundError {
+	if left := c.tryQueues.leave(name, call); !left {
+		if answer := <-call.answer; answer != nil {
+			return answer
+		}
+		c.tryQueues.passTurn(name, tryResult{})
+	}
+	if call.failure != nil && ctx.Err() == nil {
+		return call.failure
+	}
+	return c.noQuorumError("lock", name, quorum.Failure{Err: ctx.Err(),
+		Detail: "the nodes have not yet answered this client's other call for the name"})
+}
+
+// endTry ends the turn of a call of TryLock, and shares its result with the calls that wait.
+func (c *Client) endTry(ctx context.Context, name string, ttl time.Duration, l *Lock, err error) {
+	if ended := c.tryQueues.endTurnIfAlone(name); ended {
+		return
+	}
+	var result tryResult
+	round, failed := errors.AsType[*RoundError](err)
+	switch {
+	case l.Remaining() > 0:
+		result = tryResult{err: c.heldBySelfError(l), won: true}
+	case failed && ctx.Err() == nil:
+		result = tryResult{err: round.clone(), ttl: ttl}
+	}
+	c.tryQueues.passTurn(name, result)
 }
 
 // join returns nil if the call has the turn at once.

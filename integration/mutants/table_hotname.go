@@ -32,7 +32,7 @@ var hotNameMutants = []Mutant{
 	{
 		Name:    "hot name: a cancel answers other calls",
 		Rule:    "a canceled try does not fail the others",
-		File:    "redlock/acquire.go",
+		File:    "redlock/tryqueue.go",
 		Old:     "case failed && ctx.Err() == nil:",
 		New:     "case failed:",
 		Package: "./redlock",
