@@ -74,24 +74,40 @@ func TestAnAlignedIntervalSurvivesDeploysUnderAnElector(t *testing.T) {
 	})
 }
 
-func splitAt(cutover time.Time, task func()) (oldTask, newTask func()) {
-	only := func(before bool) func() {
-		return func() {
-			if time.Now().Before(cutover) == before {
-				task()
+type taskFunc = func(context.Context) error
+
+func splitAt(cutover time.Time, task taskFunc) (oldTask, newTask taskFunc) {
+	only := func(before bool) taskFunc {
+		return func(ctx context.Context) error {
+			due := time.Now() // an Elector passes no tick
+			if tick, ok := schedule.TickFromContext(ctx); ok {
+				due = tick.Local()
 			}
+			if due.Before(cutover) != before {
+				return nil
+			}
+			return task(ctx)
 		}
 	}
 	return only(true), only(false)
 }
 
+// countingTask returns a task that counts its runs.
+func countingTask(runs *atomic.Int32) taskFunc {
+	return func(context.Context) error {
+		runs.Add(1)
+		return nil
+	}
+}
+
 // startWay runs a task every five minutes in one of the three ways.
-func startWay(t *testing.T, way string, client *redlock.Client, task func()) (stop func() error) {
+func startWay(t *testing.T, way string, client *redlock.Client, task taskFunc) (stop func() error) {
 	when := gocron.CronJob("*/5 * * * *", false)
 	if way == "Scheduler" {
 		s, err := schedule.New(client)
 		check(t, err)
-		_, err = s.Add("job", when, func(context.Context, schedule.Tick) error { task(); return nil })
+		_, err = s.Add("job", when,
+			func(ctx context.Context, _ schedule.Tick) error { return task(ctx) })
 		check(t, err)
 		s.Start()
 		return func() error { return s.Shutdown(t.Context()) }
@@ -132,9 +148,9 @@ func switchWays(t *testing.T, from, to string) {
 	nodes := redlocktest.Start(t, 1)
 	nodes.Node(0).Delay(time.Millisecond)
 	var runs atomic.Int32
-	task := func() { runs.Add(1) }
+	task := countingTask(&runs)
 	var stops [2][]func() error
-	deploy := func(tasks map[string]func()) {
+	deploy := func(tasks map[string]taskFunc) {
 		for i := range stops {
 			for _, stop := range stops[i] {
 				check(t, stop())
@@ -153,12 +169,12 @@ func switchWays(t *testing.T, from, to string) {
 		}
 	}
 	time.Sleep(150 * time.Second)
-	deploy(map[string]func(){from: task})
+	deploy(map[string]taskFunc{from: task})
 	if from == "Elector" || to == "Elector" {
 		oldTask, newTask := splitAt(time.Now().Add(10*time.Minute), task)
-		deploy(map[string]func(){from: oldTask, to: newTask})
+		deploy(map[string]taskFunc{from: oldTask, to: newTask})
 	}
-	deploy(map[string]func(){to: task})
+	deploy(map[string]taskFunc{to: task})
 	deploy(nil)
 }
 
