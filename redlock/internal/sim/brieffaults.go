@@ -72,10 +72,7 @@ func announce(call chan<- struct{}) {
 func (cl *cluster) briefFaults(r *rand.Rand) []briefFault {
 	kinds := []briefFault{
 		cl.restartLater,
-		func(n *fakenode.Node) (string, func()) {
-			n.Refuse(rateLimit, "info") // which voids its votes
-			return "refusing INFO", func() { n.Refuse("", "info") }
-		},
+		refuseInfo,
 		func(n *fakenode.Node) (string, func()) {
 			return "the time before a new replication ID", n.ChangeReplicationID
 		},
@@ -101,7 +98,7 @@ func (cl *cluster) briefFaults(r *rand.Rand) []briefFault {
 // restartLater is a briefFault that ends with a restart, from an older snapshot if that is allowed.
 func (cl *cluster) restartLater(n *fakenode.Node) (what string, end func()) {
 	if cl.ReusesHandles {
-		return "the time before a restart", n.Restart
+		return "the time before a restart", func() { cl.restart(n) }
 	}
 	snapshot := n.Snapshot()
 	return "the time that a restart will forget", func() {
@@ -116,6 +113,12 @@ func (cl *cluster) flushLater(n *fakenode.Node) (what string, end func()) {
 		cl.beforeLoss(n)
 		n.Flush()
 	}
+}
+
+// refuseInfo is a briefFault that voids a node's votes.
+func refuseInfo(n *fakenode.Node) (what string, end func()) {
+	n.Refuse(rateLimit, "info")
+	return "refusing INFO", func() { n.Refuse("", "info") }
 }
 
 // partition is a briefFault that cuts a node off from all clients.

@@ -23,8 +23,8 @@ func newOperator(maxTTL time.Duration) *operator {
 	return &operator{maxTTL: maxTTL, lostAt: make(map[*fakenode.Node]time.Time)}
 }
 
-// expectLoss must precede each loss of data. It interrupts an admission of that node, which would
-// otherwise vouch for the new dataset. Requests in flight still arrive.
+// expectLoss must precede each restart and flush. It interrupts an admission of that node, which
+// would otherwise vouch for the new dataset. Requests in flight still arrive.
 func (o *operator) expectLoss(n *fakenode.Node) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -70,4 +70,10 @@ func (cl *cluster) admit(c *client, n *fakenode.Node) {
 func (cl *cluster) beforeLoss(n *fakenode.Node) {
 	cl.counts.DataLosses.Add(1)
 	cl.operator.expectLoss(n)
+}
+
+// restart restarts a node with all its data. Like the clients, the operator cannot know that.
+func (cl *cluster) restart(n *fakenode.Node) {
+	cl.operator.expectLoss(n)
+	n.Restart()
 }

@@ -25,6 +25,11 @@ func (cl *cluster) injectReplays(r *rand.Rand) {
 		cl.checker.record("faults", n.Name()+" restarts from it, and gets copies", nil)
 		cl.replay(i)
 		end()
+		if r.IntN(2) == 0 {
+			what, end := refuseInfo(n)
+			cl.checker.record("faults", n.Name()+" is briefly "+what, nil)
+			time.AfterFunc(cl.NodeTimeout, end)
+		}
 		cl.checker.Check()
 	}
 }
