@@ -16,7 +16,7 @@
 // examples/containers.
 //
 // This is a separate module, so that users of redlock do not get its dependencies. "make
-// integration" runs the tests and needs a container engine. The module also has the commands soak,
-// which runs a schedule under random faults, and bench, which compares quorumlock with other
-// libraries.
+// integration" runs the tests and needs a container engine on this machine. The module also has the
+// commands soak, which runs a schedule under random faults, and bench, which compares quorumlock
+// with other libraries.
 package integration
