@@ -1,0 +1,52 @@
+package member
+
+import (
+	"time"
+
+	"github.com/quorumlock/quorumlock/quorum/internal/guard"
+)
+
+// overload keeps the handshakes of a breaker from prolonging the overload of a node.
+//
+// The probes of a slow node overlap, and each that is answered runs a handshake, which costs the
+// server more than two locks. A fleet whose breakers keep opening would leave it no time for locks.
+//
+// On other nodes, the overlap saves held locks: one handshake may be lost with its connection. So a
+// node counts as overloaded only from a slow handshake until a prompt handshake or batch. A slow
+// probe would not show that, because it may have waited for the end of a stall.
+type overload struct {
+	active      bool
+	handshakeAt time.Time // when the newest handshake began; zero if it has ended
+}
+
+// hasHandshake reports whether a probe that took roundTrip should leave the handshake to an earlier
+// probe. It should not if the node has had enough time to answer that handshake.
+func (o *overload) hasHandshake(roundTrip time.Duration, now time.Time) bool {
+	return o.active && now.Sub(o.handshakeAt) < guard.HandshakeTrips*roundTrip
+}
+
+// startHandshake notes that a handshake begins.
+func (o *overload) startHandshake(now time.Time) { o.handshakeAt = now }
+
+// endHandshake notes that a handshake has ended, with or without an answer.
+func (o *overload) endHandshake(began time.Time) {
+	if o.handshakeAt.Equal(began) {
+		o.handshakeAt = time.Time{}
+	}
+}
+
+// noteHandshake notes how long the node took to answer a handshake, which usually has two round
+// trips. timeout is that of a request. It reports whether the node has stayed overloaded.
+func (o *overload) noteHandshake(took, timeout time.Duration) (persists bool) {
+	wasActive := o.active
+	o.active = overlapsProbes(took/2, timeout)
+	return wasActive && o.active
+}
+
+// noteBatch notes how long the node took to answer a batch.
+func (o *overload) noteBatch(took, timeout time.Duration) {
+	o.active = o.active && overlapsProbes(took, timeout)
+}
+
+// overlapsProbes reports whether a round trip is longer than the time between unanswered probes.
+func overlapsProbes(roundTrip, timeout time.Duration) bool { return roundTrip > timeout/maxProbes }
