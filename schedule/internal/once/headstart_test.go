@@ -1,0 +1,73 @@
+package once_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// A distantStore is the database as seen from another site.
+type distantStore struct {
+	*service
+	roundTrip time.Duration
+}
+
+func (d distantStore) Load(
+	ctx context.Context, initial map[string]schedule.Checkpoint,
+) (map[string]schedule.Checkpoint, error) {
+	clock.Sleep(ctx, d.roundTrip)
+	return d.service.Load(ctx, initial)
+}
+
+// startDistant starts a replica that has its own function for the hourly job "bill".
+func (s *service) startDistant(roundTrip time.Duration, run runFunc) {
+	r, err := schedule.New(s.client(), schedule.WithCheckpoints(distantStore{s, roundTrip}))
+	s.must(err)
+	s.define(s.added, "bill", gocron.CronJob("CRON_TZ=UTC 1 * * * *", false), run)
+	j := s.added["bill"]
+	_, err = r.Add(j.Name, j.When, j.Run, j.Options...)
+	s.must(err)
+	r.Start()
+	s.replicas = append(s.replicas, r)
+}
+
+// The tick first fails on all replicas, and then only on those that are near the database.
+func TestRetriesReachAHealthyReplica(t *testing.T) {
+	t.Parallel()
+	for _, unhealthy := range []int{1, 2} {
+		for _, roundTrip := range []time.Duration{10 * time.Millisecond, 200 * time.Millisecond} {
+			t.Run(fmt.Sprint(unhealthy, " nearer by ", roundTrip), func(t *testing.T) {
+				inBubble(t, func(s *service) {
+					for range unhealthy {
+						s.startDistant(0, takes(0, errBroken))
+					}
+					s.startDistant(roundTrip, func(_ context.Context, tick schedule.Tick) error {
+						if tick.Attempt <= 5 {
+							return errBroken
+						}
+						return nil
+					})
+					until(13) // the eighth attempt is due in minute 11
+					s.wantCommits("bill", 1)
+				})
+			})
+		}
+	}
+}
+
+func TestALoneReplicaRetriesWithoutAHeadStart(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.startDistant(0, takes(0, errBroken))
+		until(1)
+		time.Sleep(35*time.Second + 200*time.Millisecond)
+		if calls := s.callsOf("bill"); len(calls) != 4 {
+			s.Errorf("got %+v, want attempts after 0, 5, 15 and 35 s", calls)
+		}
+	})
+}
