@@ -15,6 +15,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/backend"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 	"github.com/quorumlock/quorumlock/schedule/internal/validate"
 )
@@ -40,6 +41,7 @@ type binding struct {
 
 	mu        sync.Mutex       // guards the fields below
 	scheduler gocron.Scheduler // nil before Bind
+	cronZone  *time.Location   // see Policy.CronZone
 	jobs      map[string]Job
 	loadedAt  time.Time
 	reloading chan struct{} // closed when the current reload ends; nil if there is none
@@ -63,6 +65,7 @@ func (b *binding) bind(s gocron.Scheduler, jobs []gocron.Job) (long []string, er
 	if b.scheduler != nil {
 		return nil, validate.Errorf("the locker is already bound: %s", rebindAdvice)
 	}
+	b.cronZone = spec.ZoneOfCrontabs(gocronx.LocationOf(s))
 	long = b.load(jobs)
 	var errs []error
 	for name, j := range b.jobs {
@@ -98,6 +101,7 @@ func (b *binding) load(jobs []gocron.Job) (long []string) {
 		if !known {
 			j.Key = Key{Name: name}
 			j.policy.Grace = b.grace
+			j.policy.CronZone = b.cronZone
 			j.claimer = b.newClaimer(name)
 			j.cached = new(cachedTimes)
 		}
