@@ -9,6 +9,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
@@ -26,8 +27,8 @@ func (d distantStore) Load(
 }
 
 // startDistant starts a replica that has its own function for the hourly job "bill".
-func (s *service) startDistant(roundTrip time.Duration, run runFunc) {
-	r, err := schedule.New(s.client(), schedule.WithCheckpoints(distantStore{s, roundTrip}))
+func (s *service) startDistant(c *redlock.Client, roundTrip time.Duration, run runFunc) {
+	r, err := schedule.New(c, schedule.WithCheckpoints(distantStore{s, roundTrip}))
 	s.must(err)
 	s.define(s.added, "bill", gocron.CronJob("CRON_TZ=UTC 1 * * * *", false), run)
 	j := s.added["bill"]
@@ -45,9 +46,9 @@ func TestRetriesReachAHealthyReplica(t *testing.T) {
 			t.Run(fmt.Sprint(unhealthy, " nearer by ", roundTrip), func(t *testing.T) {
 				inBubble(t, func(s *service) {
 					for range unhealthy {
-						s.startDistant(0, takes(0, errBroken))
+						s.startDistant(s.client(), 0, takes(0, errBroken))
 					}
-					s.startDistant(roundTrip, func(_ context.Context, tick schedule.Tick) error {
+					s.startDistant(s.client(), roundTrip, func(_ context.Context, tick schedule.Tick) error {
 						if tick.Attempt <= 5 {
 							return errBroken
 						}
@@ -61,9 +62,33 @@ func TestRetriesReachAHealthyReplica(t *testing.T) {
 	}
 }
 
+// Each run kills the replica that is near the database, which then restarts under its name.
+func TestRetriesLeaveACrashingReplica(t *testing.T) {
+	inBubble(t, func(s *service) {
+		restart := func() {
+			c, err := s.nodes.Client(redlock.Config{Identity: "crashing"})
+			s.must(err)
+			s.startDistant(c, 0, func(context.Context, schedule.Tick) error {
+				s.nodes.Node(0).Cut(c)
+				return errBroken
+			})
+		}
+		restart()
+		until(1.01)
+		s.startDistant(s.client(), 100*time.Millisecond, nil)
+		for restarts := 0; time.Now().Before(minute(3)); time.Sleep(time.Second) {
+			if len(s.callsOf("bill")) > restarts {
+				restarts++
+				restart()
+			}
+		}
+		s.wantCommits("bill", 1)
+	})
+}
+
 func TestALoneReplicaRetriesWithoutAHeadStart(t *testing.T) {
 	inBubble(t, func(s *service) {
-		s.startDistant(0, takes(0, errBroken))
+		s.startDistant(s.client(), 0, takes(0, errBroken))
 		until(1)
 		time.Sleep(35*time.Second + 200*time.Millisecond)
 		if calls := s.callsOf("bill"); len(calls) != 4 {
