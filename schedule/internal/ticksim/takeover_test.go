@@ -49,9 +49,10 @@ type takeoverScene struct {
 	manual   []time.Duration // the times of RunNow
 	edits    []gocronTick    // the jobs and times of Update and RemoveJob
 
-	mu    sync.Mutex // guards the fields below
-	calls []gocronCall
-	terms []leaderTerm
+	mu     sync.Mutex // guards the fields below
+	calls  []gocronCall
+	terms  []leaderTerm
+	losses []leaseLoss
 }
 
 type gocronJob struct {

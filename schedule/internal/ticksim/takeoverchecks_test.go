@@ -52,6 +52,12 @@ type leaderTerm struct {
 // A leaderFailure is the time at which a leader or its nodes failed, and the error of its clock.
 type leaderFailure struct{ at, skew time.Duration }
 
+// A leaseLoss is a call of a replica's Observer.Lost.
+type leaseLoss struct {
+	by string
+	at time.Duration
+}
+
 // A faultVictim is a replica that failed or stopped, as leader or not.
 type faultVictim struct {
 	name string
@@ -241,11 +247,11 @@ func (s *takeoverScene) compareElections(run gocronCall, other *takeoverScene) s
 	return "other leaders were elected"
 }
 
-// wasEndedByFault reports whether a term had ended by the given time, within a TTL of its leader's
-// fault. Two terms that begin a moment apart also renew their leases apart, so the same freeze can
-// end only one of them.
+// wasEndedByFault reports whether a term had lost its lease by the given time, after a fault. Two
+// terms that begin a moment apart also renew their leases apart, so the same freeze can end only
+// one of them. A loss without a recent fault may be caused by the option, and does not count.
 func (s *takeoverScene) wasEndedByFault(t leaderTerm, by time.Duration) bool {
-	return t.ended > 0 && t.ended <= by &&
+	return slices.Contains(s.losses, leaseLoss{t.by, t.ended}) && t.ended <= by &&
 		s.failedWithin(max(t.began, t.ended-redlock.DefaultTTL), t.ended)
 }
 
