@@ -38,6 +38,8 @@ const (
 	Slow     Fault = "slow"
 	Restarts Fault = "restarts empty"
 	Flaps    Fault = "flaps"
+
+	LosesReplies Fault = "loses its replies" // NewConditions never draws it
 )
 
 // DeployOverlap is how long a new replica runs before an old one stops.
@@ -103,6 +105,9 @@ func (c Conditions) Worsen(
 		apply("stops", stop)
 	case CutOff:
 		apply("is cut off", cut)
+	case LosesReplies:
+		always := func() bool { return true }
+		apply("loses its replies", func(n *fakenode.Node) { n.Faults().LoseReplies(always) })
 	case Slow:
 		trip := c.Slowdown + pick(r, 400*time.Millisecond, 2*time.Second)
 		apply("answers after "+trip.String(), func(n *fakenode.Node) { c.setTrip(r, n, trip) })
