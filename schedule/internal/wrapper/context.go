@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/schedule/internal/runs"
 )
 
@@ -28,45 +29,33 @@ func (s *scopes) attach(jobCtx context.Context, run *runs.Task) (_ context.Conte
 		ctx, cancel := context.WithCancelCause(jobCtx)
 		shared = &scope{ctx, cancel}
 	}
-	c := &taskContext{scope: shared, run: run.Context()}
-	stop := context.AfterFunc(run.Context(), c.followRun)
-	return context.WithValue(c, runs.TickKey{}, run.Tick), func() {
+	a := &attachment{scope: shared, run: run.Context()}
+	stop := context.AfterFunc(run.Context(), a.followRun)
+	return context.WithValue(clock.WithCheck(shared, a.followRun), runs.TickKey{}, run.Tick), func() {
 		stop()
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.run = nil
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.run = nil
 		s.spare.Store(shared)
 	}
 }
 
-// A taskContext ends with gocron's context. While the task runs, it also ends with that of the run.
-type taskContext struct {
-	*scope
-	mu  sync.Mutex      // guards run
-	run context.Context // nil once the task has returned
+// An attachment ends a scope with the context of a run, until the run's task has returned.
+type attachment struct {
+	scope *scope
+	mu    sync.Mutex      // guards run
+	run   context.Context // nil once the task has returned
 }
 
 // followRun ends the scope if the run's context has ended. That check reads the clocks, so a
 // process that has stalled sees the loss of its lock at once.
-func (c *taskContext) followRun() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.run != nil && c.run.Err() != nil {
-		<-c.run.Done() // another goroutine may still be passing the cause on
-		c.cancel(context.Cause(c.run))
+func (a *attachment) followRun() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.run != nil && a.run.Err() != nil {
+		<-a.run.Done() // another goroutine may still be passing the cause on
+		a.scope.cancel(context.Cause(a.run))
 	}
-}
-
-// Err implements context.Context.
-func (c *taskContext) Err() error {
-	c.followRun()
-	return c.scope.Err()
-}
-
-// Done implements context.Context.
-func (c *taskContext) Done() <-chan struct{} {
-	c.followRun()
-	return c.scope.Done()
 }
 
 // hideTicks keeps a job from inheriting the tick of the task that adds it. That tick's key would
