@@ -3,6 +3,7 @@ package member
 import (
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/internal/guard"
 )
 
@@ -12,8 +13,8 @@ import (
 // server more than two locks. A fleet whose breakers keep opening would leave it no time for locks.
 //
 // On other nodes, the overlap saves held locks: one handshake may be lost with its connection. So a
-// node counts as overloaded only from a slow handshake until a prompt handshake or batch. A slow
-// probe would not show that, because it may have waited for the end of a stall.
+// node counts as overloaded only from a slow handshake until a prompt handshake, a prompt batch or
+// a renewal. A slow probe would not show an overload: it may have waited for the end of a stall.
 type overload struct {
 	active      bool
 	handshakeAt time.Time // when the newest handshake began; zero if it has ended
@@ -46,6 +47,12 @@ func (o *overload) noteHandshake(took, timeout time.Duration) (persists bool) {
 // noteBatch notes how long the node took to answer a batch.
 func (o *overload) noteBatch(took, timeout time.Duration) {
 	o.active = o.active && overlapsProbes(took, timeout)
+}
+
+// noteRequest notes that a request is submitted. A distant node looks like an overloaded one, and a
+// held lock has no time to wait for a lost handshake, so a renewal lets handshakes overlap again.
+func (o *overload) noteRequest(s *script.Script) {
+	o.active = o.active && s != script.Extend
 }
 
 // overlapsProbes reports whether a round trip is longer than the time between unanswered probes.
