@@ -42,18 +42,33 @@ func injectFaults(ctx context.Context, s *cluster, opts options, from time.Time)
 	}
 }
 
-// killWinner kills the next replica that runs prices, and starts a replacement.
+// killWinner kills the next replica that runs prices, and starts a replacement. If the run ends
+// before the kill, as on a slow machine, it tries again until patience has passed.
 func killWinner(ctx context.Context, s *cluster, patience time.Duration) {
-	var r *replica
-	poll(ctx, patience, func() bool {
-		r, _ = s.runningNow(prices.name)
-		return r != nil
-	})
-	if r == nil {
-		s.abandon("no replica was killed: no run began within %v", patience)
-		return
+	for end := time.Now().Add(patience); time.Now().Before(end); {
+		var r *replica
+		poll(ctx, time.Until(end), func() bool {
+			r, _ = s.runningNow(prices.name)
+			return r != nil
+		})
+		if r == nil {
+			break
+		}
+		kill(ctx, s, r, prices.name)
+		if s.hasUnfinishedRun(r.name, prices.name) {
+			return
+		}
 	}
-	kill(ctx, s, r, prices.name)
+	s.abandon("%s was not interrupted: no kill met a run within %v", prices.name, patience)
+}
+
+// hasUnfinishedRun reports whether a replica has recorded the start of a run, but not its end.
+func (s *cluster) hasUnfinishedRun(replica, job string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(newJobLog(job, s.records).runs, func(r taskRun) bool {
+		return r.replica == replica && r.end.Kind == ""
+	})
 }
 
 func kill(ctx context.Context, s *cluster, r *replica, job string) {
