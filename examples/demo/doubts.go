@@ -30,7 +30,7 @@ func (v verdict) doubts() (doubts []string) {
 		doubts = append(doubts, "An interrupted run was not repeated in time.")
 	}
 	if v.slowTakeover {
-		doubts = append(doubts, "No new leader took a tick over in time.")
+		doubts = append(doubts, "No new leader took the last killed leader's tick over in time.")
 	}
 	if v.abandoned > 0 {
 		doubts = append(doubts, "A fault could not be injected in time.")

@@ -114,13 +114,15 @@ func (s *cluster) beginTakeover(tick time.Time) (leader string) {
 	return leader
 }
 
+// wasTakenOver reports whether a successor has run the tick of the latest takeover.
 func (s *cluster) wasTakenOver() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.ContainsFunc(s.takeovers, func(t takeover) bool {
-		_, found := t.successorRun(s.records)
-		return found
-	})
+	if len(s.takeovers) == 0 {
+		return false
+	}
+	_, found := s.takeovers[len(s.takeovers)-1].successorRun(s.records)
+	return found
 }
 
 // checkTakeover checks that a successor ran the tick. Only a slow machine excuses a miss.

@@ -110,3 +110,17 @@ func TestTheTimelineShowsTheLeaderItsDeathAndItsSuccessor(t *testing.T) {
 		t.Errorf("got the mark %+v, want one that waited, and then ran on 2", m)
 	}
 }
+
+// On a slow machine, the record of the first takeover can arrive after the second kill.
+func TestAKillOfTheLeaderAwaitsItsOwnTakeover(t *testing.T) {
+	t.Parallel()
+	s := &cluster{records: ran(newsletter, 3, "web-2", 0),
+		takeovers: []takeover{{second(3), "web-1"}, {second(9), "web-2"}}}
+	if s.wasTakenOver() {
+		t.Error("the run of the first tick counts as the takeover of the second")
+	}
+	s.records = join(s.records, ran(newsletter, 9, "web-3", 0))
+	if !s.wasTakenOver() {
+		t.Error("the run of the second tick does not count as its takeover")
+	}
+}
