@@ -108,6 +108,8 @@ func TestSurfaceOfTheCommand(t *testing.T) {
 	all.run("why, bad time", "why", "report", "noon")
 	all.run("jobs, filtered", "jobs", "-match", "report", "-status", "failed")
 	all.run("rerun-all, dry run", "rerun-all", "-status", "failed", "-since", "1h")
+	all.run("rerun-all of one job, dry run", "rerun-all", "report", "-status", "failed",
+		"-since", "1h")
 	all.observeActions("report", tick)
 	stop()
 	all.run("forget", "forget", "report")
