@@ -10,8 +10,8 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A round trip takes over a quarter of NodeTimeout, so after its first outage the node looks
-// overloaded. A renewal is then lost, and so is the handshake that follows.
+// A round trip takes over a quarter of NodeTimeout, as with an overloaded node. After a first
+// outage, a renewal is lost, and so is the handshake that follows.
 func TestASilentHandshakeWithADistantNodeCostsNoHeldLock(t *testing.T) {
 	t.Parallel()
 	for roundTrip, cfg := range map[time.Duration]redlock.Config{

@@ -17,7 +17,8 @@ import (
 // a renewal. A slow probe would not show an overload: it may have waited for the end of a stall.
 type overload struct {
 	active      bool
-	handshakeAt time.Time // when the newest handshake began; zero if it has ended
+	handshakeAt time.Time     // when the newest handshake began; zero if it has ended
+	shortest    time.Duration // round trip; a recent one would not do, because an overload lasts
 }
 
 // hasHandshake reports whether a probe that took roundTrip should leave the handshake to an earlier
@@ -40,20 +41,32 @@ func (o *overload) endHandshake(began time.Time) {
 // trips. timeout is that of a request. It reports whether the node has stayed overloaded.
 func (o *overload) noteHandshake(took, timeout time.Duration) (persists bool) {
 	wasActive := o.active
-	o.active = overlapsProbes(took/2, timeout)
+	o.noteRoundTrip(took / 2)
+	o.active = o.isSlow(took/2, timeout)
 	return wasActive && o.active
 }
 
 // noteBatch notes how long the node took to answer a batch.
 func (o *overload) noteBatch(took, timeout time.Duration) {
-	o.active = o.active && overlapsProbes(took, timeout)
+	o.noteRoundTrip(took)
+	o.active = o.active && o.isSlow(took, timeout)
 }
 
-// noteRequest notes that a request is submitted. A distant node looks like an overloaded one, and a
-// held lock has no time to wait for a lost handshake, so a renewal lets handshakes overlap again.
+// noteRequest notes that a request is submitted. A held lock has no time to wait for a lost
+// handshake, so a renewal lets handshakes overlap again.
 func (o *overload) noteRequest(s *script.Script) {
 	o.active = o.active && s != script.Extend
 }
 
-// overlapsProbes reports whether a round trip is longer than the time between unanswered probes.
-func overlapsProbes(roundTrip, timeout time.Duration) bool { return roundTrip > timeout/maxProbes }
+// noteRoundTrip keeps the shortest round trip.
+func (o *overload) noteRoundTrip(took time.Duration) {
+	if o.shortest == 0 || took < o.shortest {
+		o.shortest = max(took, time.Microsecond)
+	}
+}
+
+// isSlow reports whether a round trip exceeds the shortest by more than the time between unanswered
+// probes. So a node is not slow just because it is distant.
+func (o *overload) isSlow(roundTrip, timeout time.Duration) bool {
+	return roundTrip-o.shortest > timeout/maxProbes
+}
