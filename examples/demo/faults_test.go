@@ -27,7 +27,7 @@ func TestOnlyAReplicaThatRunsAJobIsKilled(t *testing.T) {
 func TestTheTableReportsAKillWithoutATarget(t *testing.T) {
 	t.Parallel()
 	s := &cluster{replicas: []*replica{{name: "idle", state: "running"}}}
-	killWinner(context.Background(), s, 0)
+	killWinner(context.Background(), s, 10*time.Millisecond)
 	if got := s.verdict().omitted; len(got) != 1 {
 		t.Errorf("not shown: %q, want the omitted kill", got)
 	}
