@@ -41,3 +41,45 @@ func TestASilentHandshakeWithADistantNodeCostsNoHeldLock(t *testing.T) {
 		})
 	}
 }
+
+// After many refusals, the client fails some requests without sending them. Those take no time, so
+// they must not count as the node's shortest round trip.
+func TestASilentHandshakeWithADistantNodeDelaysNoCallAfterRefusals(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := redlock.Config{TTL: 2 * time.Second, NodeTimeout: 250 * time.Millisecond}
+		link := newFlappingLink(t, 70*time.Millisecond)
+		c := clientWith(t, &link.oneThread, cfg)
+		defer c.Close()
+		time.Sleep(cfg.TTL)
+		for range 12 {
+			link.plan(mishap{word: script.Acquire.SHA, reply: "-OOM command not allowed\r\n"})
+		}
+		timeUntilALockWorks(t, c)
+		time.Sleep(time.Minute)
+		link.work(cfg.TTL / 2)
+		timeUntilALockWorks(t, c)
+		time.Sleep(2 * cfg.TTL)
+		timeUntilALockWorks(t, c)
+
+		link.plan(mishap{word: script.Acquire.SHA, reply: fallSilent},
+			mishap{word: "config", reply: fallSilent})
+		if took := timeUntilALockWorks(t, c); took > 1100*time.Millisecond {
+			t.Errorf("locks work again after %v, want at most 1.1s", took)
+		}
+	})
+}
+
+// timeUntilALockWorks tries new names until it has taken and released one.
+func timeUntilALockWorks(t *testing.T, c *redlock.Client) time.Duration {
+	t.Helper()
+	noWork := func(context.Context, *redlock.Lock) error { return nil }
+	began := time.Now()
+	for c.TryDo(t.Context(), time.Now().Format(time.RFC3339Nano), noWork) != nil {
+		if time.Since(began) > time.Minute {
+			t.Fatal("got no lock for a minute")
+		}
+		time.Sleep(5 * time.Millisecond)
+	}
+	return time.Since(began)
+}
