@@ -113,11 +113,33 @@ func restartMajority(e *election) {
 			}
 		}
 		each(e.fixture, majority, e.Nodes, (*Node).StartEmpty)
+		restartAwayFromATick(e, majority-1)
 		return nil
 	})
 	// The restart lasts until the last node's quarantine begins.
 	e.waitAllVoting(e.operator)
 	gap.unprovenUntil = time.Now().Add(electionGuard - quarantine)
+}
+
+// restartAwayFromATick restarts a node again while its quarantine has begun just before the guard
+// of a tick. A replica knows the node's clock only to within a round trip, so the machine's speed
+// would decide whether it may take that tick over.
+func restartAwayFromATick(e *election, node int) {
+	const longestRoundTrip = 750 * time.Millisecond
+	e.waitFor(settleTimeout, "a quarantine begins away from a tick", func() bool {
+		status := e.operator.Nodes(e.Context())[node]
+		if !status.Reachable || !status.VotesFrom.After(time.Now()) {
+			return false
+		}
+		provenFrom := status.VotesFrom.Add(electionGuard - electionLease)
+		nextTick := provenFrom.Truncate(electionPeriod).Add(electionPeriod)
+		if nextTick.Sub(provenFrom) > longestRoundTrip {
+			return true
+		}
+		e.must(e.Nodes[node].Kill())
+		e.must(e.Nodes[node].StartEmpty())
+		return false
+	})
 }
 
 // restartEachNode follows the recipe of docs/redis.md.
