@@ -18,22 +18,22 @@ import (
 
 // These tests check the fault injection itself, on which all other tests depend.
 
-// sendTo sends a command to addr on a new connection, and waits for at most a second.
+// sendTo sends a command to addr on a new connection. It waits long enough for a busy machine.
 func sendTo(t *testing.T, addr string, command ...any) (any, error) {
 	t.Helper()
 	c := dial(addr)
 	defer c.Close()
-	return sendWith(t, c, command...)
+	return sendWith(t, c, faultTimeout, command...)
 }
 
 func dial(addr string) *redis.Client {
 	return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, DialerRetries: 1,
-		ContextTimeoutEnabled: true})
+		ReadTimeout: faultTimeout, ContextTimeoutEnabled: true})
 }
 
-func sendWith(t *testing.T, c *redis.Client, command ...any) (any, error) {
+func sendWith(t *testing.T, c *redis.Client, limit time.Duration, command ...any) (any, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	return c.Do(ctx, command...).Result()
 }
@@ -131,13 +131,13 @@ func TestNetworkFaultsHaveTheirEffect(t *testing.T) {
 	} {
 		warm := dial(n.Addr()) // a new connection would first wait for the reply to HELLO
 		t.Cleanup(func() { warm.Close() })
-		if _, err := sendWith(t, warm, "PING"); err != nil {
+		if _, err := sendWith(t, warm, faultTimeout, "PING"); err != nil {
 			t.Fatal(err)
 		}
 		if err := tc.fault(); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := sendWith(t, warm, "SET", name, "v"); !isTimeout(err) {
+		if _, err := sendWith(t, warm, time.Second, "SET", name, "v"); !isTimeout(err) {
 			t.Errorf("%s: got %v, want a timeout", name, err)
 		}
 		if name != "paused" {
