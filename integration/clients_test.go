@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -73,7 +74,11 @@ func (f *fixture) useWholeAPI(a, b *redlock.Client) {
 	ctx := f.Context()
 	l := f.mustTryLock(a, "all", redlock.WithMinHold(time.Millisecond))
 	f.must(l.Extend(ctx))
-	status, err := b.Inspect(ctx, "all")
+	var status redlock.Status
+	err := realclient.RetryLate(func() (err error) { // b may still be connecting
+		status, err = b.Inspect(ctx, "all")
+		return err
+	})
 	if err != nil || status.Votes < status.Quorum || status.Token < l.Token() {
 		f.Errorf("Inspect: %+v, %v; want votes of a majority and at least token %d", status, err,
 			l.Token())
