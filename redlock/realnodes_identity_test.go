@@ -251,7 +251,7 @@ func TestRealUserWithoutInfoGetsTheGuardOnceAllowed(t *testing.T) {
 
 func TestRealASentinelIsNamedByEitherField(t *testing.T) {
 	t.Parallel()
-	for _, field := range []string{"redis_mode", "server_mode"} {
+	for _, field := range []string{"redis_mode", "server_mode", "redict_mode"} {
 		noRole := replacing(replicationSection, "")
 		mode := replacing(`\w+_mode:standalone`, field+":sentinel")
 		f := onEditedNode(t, 1, func(info string) string { return mode(noRole(info)) })
