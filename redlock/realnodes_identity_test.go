@@ -249,7 +249,7 @@ func TestRealUserWithoutInfoGetsTheGuardOnceAllowed(t *testing.T) {
 	}
 }
 
-func TestRealASentinelIsNamedByEitherField(t *testing.T) {
+func TestRealASentinelIsNamedByEachField(t *testing.T) {
 	t.Parallel()
 	for _, field := range []string{"redis_mode", "server_mode", "redict_mode"} {
 		noRole := replacing(replicationSection, "")
