@@ -93,6 +93,9 @@ func (c *Client) close(ctx context.Context) error {
 		c.logWorkInProgress(held)
 	}()
 	errs := []error{c.releaseAll(ctx, held)}
+	if errs[0] != nil {
+		reportUnreleased(held)
+	}
 	clock.SleepUnless(ctx, maxLogWait, logged)
 	// Calls in flight finish within this time, unless one of Config.Redis blocks for longer.
 	ctx, cancel := context.WithTimeout(ctx, 4*c.engine.NodeTimeout())
@@ -186,11 +189,12 @@ func (c *Client) releaseEach(
 		case window <- struct{}{}:
 			h := held[sent]
 			sent++
-			h.hold.Release(0, func(got quorum.ReleaseResult) {
+			h.lock.hold.Release(0, func(got quorum.ReleaseResult) {
 				const lostBefore, isRetry = false, true
 				err := c.releaseError(h.event.Name, got, lostBefore, isRetry)
 				if err == nil {
 					c.cfg.Observer.freed(h.event)
+					h.lock.reportEnd(h.event.Held, nil)
 				}
 				results <- result{h, err}
 				<-window
@@ -216,10 +220,19 @@ func (c *Client) releaseEach(
 	return freed, retry, failure
 }
 
+// reportUnreleased reports the end of those locks whose release was not confirmed. The others have
+// been reported already.
+func reportUnreleased(held []closedHold) {
+	for _, h := range held {
+		h.lock.reportEnd(h.event.Held, &RoundError{Op: "unlock", Name: h.event.Name,
+			kinds: []error{ErrNoQuorum}, detail: "the client was closed first"})
+	}
+}
+
 // A closedHold is a lock that was still held when Close was called.
 type closedHold struct {
-	hold  *quorum.Hold
-	event Event // for Observer.Freed
+	lock  *Lock
+	event Event // for the Observer
 	inUse bool  // see Lock.inUse
 }
 
@@ -232,6 +245,6 @@ func (l *Lock) endOnClose() (closedHold, bool) {
 		return closedHold{}, false
 	}
 	l.finish(closed, &RoundError{Op: "hold", Name: l.name, kinds: []error{ErrClosed}})
-	return closedHold{hold: l.hold, inUse: l.inUse, event: Event{Name: l.name, Token: l.fencing,
+	return closedHold{lock: l, inUse: l.inUse, event: Event{Name: l.name, Token: l.fencing,
 		Held: l.client.clock.Now().Since(l.wonAt)}}, true
 }
