@@ -270,6 +270,19 @@ func TestRestartWaitsForItsPort(t *testing.T) {
 	do(t, n, "PING")
 }
 
+func TestFindPrefersRedisAndFallsBackToValkey(t *testing.T) {
+	bin := t.TempDir()
+	t.Setenv("PATH", bin)
+	t.Setenv(redisproc.ServerVariable, "")
+	for _, name := range []string{"valkey-server", "redis-server"} {
+		want := filepath.Join(bin, name)
+		must(t, os.WriteFile(want, nil, 0o700))
+		if got, err := redisproc.Find(); got != want {
+			t.Errorf("got %q, error %v, want %q", got, err, want)
+		}
+	}
+}
+
 func TestFindErrorExplainsFix(t *testing.T) {
 	t.Setenv(redisproc.ServerVariable, "/nonexistent/redis-server")
 	if _, err := redisproc.Find(); !errors.Is(err, redisproc.ErrNoServer) ||

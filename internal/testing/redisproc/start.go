@@ -170,23 +170,24 @@ const ServerVariable = "QUORUMLOCK_REDIS_SERVER"
 // skip whatever needs it.
 var ErrNoServer = errors.New("redisproc: no redis-server")
 
-// Find returns the path of the redis-server that Start would use: the one named by
-// QUORUMLOCK_REDIS_SERVER, or else the first on PATH. The error wraps ErrNoServer and explains how
-// to fix it.
+// Find returns the path of the server that Start would use: the one named by
+// QUORUMLOCK_REDIS_SERVER, or else redis-server on PATH, or else valkey-server. The error wraps
+// ErrNoServer and explains how to fix it.
 func Find() (string, error) {
-	name, chosen := os.LookupEnv(ServerVariable)
-	if !chosen || name == "" {
-		name = "redis-server"
-	}
-	path, err := exec.LookPath(name)
-	switch {
-	case err == nil:
+	if name := os.Getenv(ServerVariable); name != "" {
+		path, err := exec.LookPath(name)
+		if err != nil {
+			return "", fmt.Errorf("%w: %s is %q: %w", ErrNoServer, ServerVariable, name, err)
+		}
 		return path, nil
-	case chosen && name != "redis-server":
-		return "", fmt.Errorf("%w: %s is %q: %w", ErrNoServer, ServerVariable, name, err)
 	}
-	return "", fmt.Errorf("%w on PATH: install it (Debian and Ubuntu: apt-get install "+
-		"redis-server; macOS: brew install redis) or set %s to its path",
+	for _, name := range []string{"redis-server", "valkey-server"} {
+		if path, err := exec.LookPath(name); err == nil {
+			return path, nil
+		}
+	}
+	return "", fmt.Errorf("%w or valkey-server on PATH: install one (Debian and Ubuntu: apt-get "+
+		"install redis-server; macOS: brew install redis) or set %s to its path",
 		ErrNoServer, ServerVariable)
 }
 
