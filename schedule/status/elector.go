@@ -30,13 +30,13 @@ func (h ElectorHandlers) Page(opts ...PageOption) http.Handler {
 
 // Metrics is like the function [Metrics], but reports the election in place of the jobs. If a
 // process serves several such handlers, give each its own path and its own scrape job in
-// Prometheus. All report the nodes, so a joined response would repeat series.
+// Prometheus, because all report the nodes. The module schedule/promquorumlock joins them.
 func (h ElectorHandlers) Metrics() http.Handler {
 	c, err := h.candidate()
 	if err != nil {
 		return errorHandler("Metrics", err)
 	}
-	return metricsHandler(c.exposition)
+	return metricsHandler(c.scrape)
 }
 
 // Health is like the function [Health]. It succeeds on the leader and on a standby, and its line

@@ -1,10 +1,8 @@
 package status
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
@@ -196,35 +194,4 @@ func (j *job) mayRerun(t ledger.TickStatus) bool {
 	}
 	recorded := t.Token != 0 || t.Waiting || t.Status == ledger.StatusLost
 	return isRerunnable(t) && recorded && !j.IsErased(t) && (!j.ExactlyOnce || t.At.Equal(j.Owed))
-}
-
-var owedGauges = []gauge[*job]{
-	{"quorumlock_job_owed_ticks",
-		"Due ticks of WithExactlyOnce that have not committed, counted up to 1000.",
-		func(j *job) (float64, bool) { // a 0 ends the alert JobOwesTicks for all replicas
-			return float64(j.OwedTicks) * bit(j.owes()), j.owes() || !j.owedUnknown
-		}},
-	{"quorumlock_job_owed_time_seconds", "Unix time at which the oldest owed tick became due.",
-		func(j *job) (float64, bool) {
-			since, _ := unix(j.OwedSince)
-			return since, j.owes()
-		}},
-}
-
-var owedErrorGauges = []gauge[*job]{
-	{"quorumlock_job_owed_error",
-		"1 if the oldest owed tick had an error. error_type is run, database, source or" +
-			" nodes. The status page has the text.",
-		func(j *job) (float64, bool) { return 1, j.owes() && j.OwedCause != "" }},
-}
-
-// writeOwedGauges writes the gauges of the jobs with WithExactlyOnce. The text of an error is no
-// label, because it may contain secrets, and each text would be a new series.
-func writeOwedGauges(b *bytes.Buffer, jobs []*job) {
-	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *job) bool { return !j.ExactlyOnce })
-	name := func(j *job) string { return label("quorumlock_job_name", j.Name) }
-	writeGauges(b, owedGauges, jobs, name)
-	writeGauges(b, owedErrorGauges, jobs, func(j *job) string {
-		return `{error_type="` + j.OwedCause + `",` + name(j)[1:]
-	})
 }

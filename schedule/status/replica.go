@@ -49,11 +49,17 @@ func (r *replica) inactiveReason() string {
 		return "the scheduler is shut down"
 	case !started:
 		return "the scheduler is not started"
+	case r.isClientClosed():
+		return "the client is closed"
 	}
+	return ""
+}
+
+func (r *replica) isClientClosed() bool {
 	select {
 	case <-r.Done:
-		return "the client is closed"
+		return true
 	default:
-		return ""
+		return false
 	}
 }
