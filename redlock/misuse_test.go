@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -57,6 +58,11 @@ func TestANestedCallFailsAtOnce(t *testing.T) {
 						ctx, fail := context.WithCancelCause(ctx) // as errgroup does
 						defer fail(nil)
 						return nested(context.WithValue(ctx, u, "a value"))
+					}), redlock.ErrInvalid)
+					f.wantErr(outer(f.Context(), u, func(ctx context.Context) error {
+						ctx, cancel := context.WithCancel(ctx)
+						defer cancel()
+						return nested(clock.WithCheck(ctx, func() {})) // as Elector.Term does
 					}), redlock.ErrInvalid)
 				})
 			})
