@@ -1,8 +1,6 @@
 package fakenode
 
 import (
-	"crypto/sha1"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"math"
@@ -178,8 +176,7 @@ func (in *interpreter) list(texts []string) *lua.LTable {
 }
 
 func sha1hex(l *lua.LState) int {
-	sum := sha1.Sum([]byte(l.CheckString(1)))
-	return result(l, lua.LString(hex.EncodeToString(sum[:])))
+	return result(l, lua.LString(script.SHA1(l.CheckString(1))))
 }
 
 // result ends a Go function that returns one value to Lua.
