@@ -35,6 +35,9 @@ func (c *Client) noQuorumError(op, name string, f quorum.Failure) *RoundError {
 		e.kinds = append(e.kinds, f.Err)
 	case errors.Is(f.Err, quorum.ErrStopped):
 		e.kinds = []error{ErrClosed}
+	case f.Err == errMaxWait:
+		e.kinds = append(e.kinds, f.Err)
+		e.detail = "the nodes had not decided yet"
 	case f.Err != nil:
 		e.kinds = append(e.kinds, f.Err)
 		e.detail = "the context ended before the nodes had decided"

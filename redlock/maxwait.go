@@ -1,0 +1,53 @@
+package redlock
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// minAskTime is the time that WithMaxWait leaves to the first request for a name. Without it, a
+// free name would fail with ErrNoQuorum if the limit is tiny, or if DoAll has won the name before
+// it just in time. It is fixed, so that slow nodes cannot prolong the call.
+const minAskTime = 50 * time.Millisecond
+
+// errMaxWait takes the place of the context's error if WithMaxWait has ended a call.
+var errMaxWait = errors.New("WithMaxWait reached")
+
+// A waitLimit is the time at which WithMaxWait ends a call. The zero value is no limit.
+type waitLimit struct{ at time.Time }
+
+// waitLimit returns the limit of a call that began at the given time.
+func (o *lockOptions) waitLimit(began time.Time) waitLimit {
+	if o.maxWait == 0 {
+		return waitLimit{}
+	}
+	return waitLimit{began.Add(o.maxWait)}
+}
+
+// forRequests returns the limit for the requests about a name whose wait begins now. It is at most
+// minAskTime after l, however many names a call has.
+func (l waitLimit) forRequests() waitLimit {
+	if l.at.IsZero() {
+		return l
+	}
+	left := max(time.Until(l.at), 0)
+	return waitLimit{l.at.Add(max(minAskTime-left, 0))}
+}
+
+// apply returns a context that also ends at the limit.
+func (l waitLimit) apply(ctx context.Context) (context.Context, context.CancelFunc) {
+	if l.at.IsZero() {
+		return ctx, func() {}
+	}
+	return context.WithDeadlineCause(ctx, l.at, errMaxWait)
+}
+
+// stopReason returns err, or errMaxWait if err is the error of a context that a waitLimit has
+// ended. An error must match that of a context only if the caller's own context has ended.
+func stopReason(ctx context.Context, err error) error {
+	if errors.Is(err, context.DeadlineExceeded) && context.Cause(ctx) == errMaxWait {
+		return errMaxWait
+	}
+	return err
+}
