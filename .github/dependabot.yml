@@ -7,6 +7,7 @@ updates:
       - /
       - /schedule/otelquorumlock
       - /schedule/pgxcheckpoint
+      - /schedule/promquorumlock
     schedule:
       interval: weekly
     open-pull-requests-limit: 0

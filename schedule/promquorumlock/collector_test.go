@@ -1,0 +1,261 @@
+package promquorumlock_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
+	"github.com/quorumlock/quorumlock/schedule/promquorumlock"
+	"github.com/quorumlock/quorumlock/schedule/status"
+)
+
+const (
+	firstVotes = `node_votes{server_address="node-0:6379"}`
+	anyVotes   = "\nquorumlock_node_votes{"
+	leading    = `election_leading{quorumlock_election_name="cron"}`
+)
+
+func ofJob(metric, job string) string {
+	return fmt.Sprintf("job_%s{quorumlock_job_name=%q}", metric, job)
+}
+
+// sameAs checks that the Collector has the samples of a handler, with their help and type, and
+// apart from those only the metrics of locks.
+func (f *fixture) sameAs(handler http.Handler) {
+	f.Helper()
+	ours, theirs := f.scrape(), f.get(handler)
+	got := ours.values()
+	maps.DeleteFunc(got, func(name string, _ float64) bool {
+		return strings.HasPrefix(name, "quorumlock_lock")
+	})
+	if want := theirs.values(); !maps.Equal(got, want) {
+		f.Errorf("got %v\nwant %v", got, want)
+	}
+	for line := range strings.Lines(ours.text) {
+		if line[0] == '#' && !strings.Contains(line, " quorumlock_lock") {
+			theirs.counts(line, 1)
+		}
+	}
+}
+
+func TestASchedulerHasTheSeriesOfItsHandler(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		rows := func(context.Context, ...string) ([]schedule.Job, error) { return nil, nil }
+		s := f.scheduler(f.client(), schedule.WithSource(rows, time.Minute),
+			schedule.WithConcurrency(2), schedule.WithCheckpoints(checkpointtest.New()))
+		f.add(s, "sync", "\xff", `"\xff"`, "\xfe", "two\nlines", `back\slash`, "\u202e")
+		_, err := s.Add("billing", minutely,
+			func(context.Context, schedule.Tick) error { return errors.New("broken") },
+			schedule.WithExactlyOnce())
+		f.must(err)
+		f.advance(150 * time.Second)
+		f.sameAs(status.Metrics(s))
+		f.scrape().counts("\nquorumlock_job_failures{", 8).counts("\nquorumlock_job_owed_error{", 1)
+		stopMajority(f.nodes)
+		f.advance(time.Minute)
+		f.sameAs(status.Metrics(s))
+	})
+}
+
+func TestALockerHasTheSeriesOfItsHandlerAlsoAfterAReload(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		l := f.locker(f.client())
+		old := f.gocron(l, "old")
+		f.advance(90 * time.Second)
+		f.sameAs(status.ForLocker(l).Metrics())
+		f.must(old.Shutdown())
+		f.scrape().has(firstVotes, 1)
+		f.gocron(l, "new")
+		f.advance(time.Minute)
+		f.sameAs(status.ForLocker(l).Metrics())
+		f.scrape().has(ofJob("failures", "new"), 0).counts(`"old"`, 0)
+	})
+}
+
+func TestAnElectorHasTheSeriesOfItsHandlerAlsoAfterClose(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		client := f.client()
+		e := f.elector(client, "cron")
+		f.advance(time.Minute)
+		f.sameAs(status.ForElector(e).Metrics())
+		f.scrape().has(leading, 1)
+		f.must(e.Close())
+		f.elector(client, "other")
+		f.scrape().has(leading, 0)
+
+		f.elector(client, "cron")
+		f.advance(time.Minute)
+		f.scrape().has(leading, 1).has(`election_terms_total{quorumlock_election_name="cron"}`, 1)
+	})
+}
+
+func TestAClientReportsItsNodesUntilItIsClosed(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		client := f.client()
+		f.must(f.metrics.Watch(client))
+		f.scrape().has(firstVotes, 1).has("quorum_size", 2).counts("quorumlock_slots", 0)
+		f.nodes.Node(0).Stop()
+		f.advance(2 * time.Second)
+		f.scrape().has(firstVotes, 0)
+		f.locker(client)
+		f.elector(client, "cron")
+		client.Close()
+		f.scrape().counts(anyVotes, 0).counts("quorumlock_election", 0)
+	})
+}
+
+func TestWatchesOfOneQuorumShareTheirSeries(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		client, other := f.client(), f.client()
+		f.must(errors.Join(f.metrics.Watch(client), f.metrics.Watch(client), f.metrics.Watch(other)))
+		f.gocron(f.locker(client), "sync")
+		f.elector(client, "cron")
+		f.elector(other, "cron")
+		s := f.scheduler(client, schedule.WithConcurrency(2))
+		f.must(f.metrics.WatchScheduler(s))
+		f.add(s, "report")
+		f.add(f.scheduler(other, schedule.WithConcurrency(3)), "report")
+		f.advance(90 * time.Second)
+		f.scrape().counts(anyVotes, 3).counts("quorumlock_quorum=", 0).has("quorum_size", 2).
+			has(firstVotes, 1).has("slots_limit", 5).has(leading, 1).
+			has(ofJob("failures", "sync"), 0).has(ofJob("failures", "report"), 0)
+
+		f.nodes.Node(0).Cut(client)
+		f.advance(2 * time.Second)
+		f.scrape().has(firstVotes, 0)
+	})
+}
+
+func TestASourceThatFailsIsNotHiddenByOneThatWorks(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		for _, err := range []error{nil, errors.New("broken"), nil} {
+			rows := func(context.Context, ...string) ([]schedule.Job, error) { return nil, err }
+			f.scheduler(f.client(), schedule.WithSource(rows, time.Minute))
+		}
+		f.advance(time.Minute)
+		f.scrape().has("source_up", 0)
+	})
+}
+
+func TestFurtherQuorumsHaveALabelAlsoAfterAReload(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		single := redlocktest.Start(f.T, 1)
+		old := f.scheduler(f.client())
+		f.add(f.scheduler(f.clientOf(single, "shop:")), "sync")
+		f.must(old.Shutdown(f.Context()))
+		f.scrape().has("quorum_size", 1).counts("quorumlock_quorum=", 0)
+		f.add(f.scheduler(f.client()), "sync")
+		single.Node(0).Stop()
+		f.advance(2 * time.Second)
+		const shop = `quorumlock_quorum="shop: at node-0:6379"`
+		f.scrape().has(firstVotes, 1).has("quorum_size", 2).has("quorum_size{"+shop+"}", 1).
+			has("node_votes{"+shop+`,server_address="node-0:6379"}`, 0).
+			counts("\nquorumlock_job_running{", 2)
+	})
+}
+
+func TestASchedulerThatIsShutDownLeavesNoSeries(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		client := f.client()
+		old := f.scheduler(client, schedule.WithConcurrency(2))
+		f.add(old, "kept", "removed")
+		f.advance(90 * time.Second)
+		f.add(f.scheduler(client, schedule.WithConcurrency(3)), "kept")
+		f.scrape().has(ofJob("failures", "removed"), 0)
+		f.must(old.Shutdown(f.Context()))
+		f.scrape().has(ofJob("failures", "kept"), 0).counts(`"removed"`, 0).has("slots_limit", 3)
+	})
+}
+
+func TestAScrapeWithoutAMajorityTakesAtMostASecond(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		client, err := f.nodes.Client(redlock.Config{NodeTimeout: 2 * time.Second})
+		f.must(err)
+		f.must(f.metrics.Watch(client))
+		f.gocron(f.locker(client), "sync")
+		f.add(f.scheduler(client), "report")
+		f.elector(client, "cron")
+		f.advance(90 * time.Second)
+		f.scrape()
+		f.advance(2 * time.Second)
+		for _, node := range f.nodes.Nodes() {
+			node.Delay(time.Minute)
+		}
+		began := time.Now()
+		f.scrape().has(firstVotes, 0).has(ofJob("failures", "report"), 0)
+		if took := time.Since(began); took > time.Second {
+			f.Errorf("the scrape took %v, want at most a second", took)
+		}
+	})
+}
+
+func TestScrapesAndReloadsRunConcurrently(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		client := f.client()
+		f.must(f.metrics.Watch(client))
+		var scrapes sync.WaitGroup
+		for range 4 {
+			scrapes.Go(func() {
+				for range 10 {
+					f.scrape().counts(anyVotes, 3)
+					time.Sleep(time.Second)
+				}
+			})
+		}
+		for range 10 {
+			s := f.scheduler(client)
+			f.add(s, "sync")
+			time.Sleep(time.Second)
+			f.must(s.Shutdown(f.Context()))
+		}
+		scrapes.Wait()
+	})
+}
+
+func TestASecondCollectorNeedsALabel(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		err := f.registry.Register(promquorumlock.New())
+		if _, ok := errors.AsType[prometheus.AlreadyRegisteredError](err); !ok {
+			f.Errorf("got %v, want an AlreadyRegisteredError", err)
+		}
+		f.registry = prometheus.NewPedanticRegistry()
+		for _, name := range []string{"", "orders"} {
+			metrics := promquorumlock.New()
+			label := prometheus.Labels{"quorumlock_quorum": name}
+			f.must(prometheus.WrapRegistererWith(label, f.registry).Register(metrics))
+			f.must(metrics.Watch(f.clientOf(f.nodes, name)))
+		}
+		f.scrape().counts(anyVotes, 6).has(`quorum_size{quorumlock_quorum="orders"}`, 2)
+	})
+}
+
+func TestNilAndZeroValuesAreRefused(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		m := f.metrics
+		for method, errs := range map[string][]error{
+			"Watch":          {m.Watch(nil), m.Watch(new(redlock.Client))},
+			"WatchLocker":    {m.WatchLocker(nil), m.WatchLocker(new(schedule.Locker))},
+			"WatchScheduler": {m.WatchScheduler(nil), m.WatchScheduler(new(schedule.Scheduler))},
+			"WatchElector":   {m.WatchElector(nil), m.WatchElector(new(schedule.Elector))},
+		} {
+			for _, err := range errs {
+				if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), method+": ") {
+					f.Errorf("got %v, want ErrInvalid from %s", err, method)
+				}
+			}
+		}
+		f.scrape().counts(anyVotes, 0)
+	})
+}
