@@ -1,8 +1,9 @@
 // Command quorumlock shows the state of nodes, locks and scheduled jobs, acts on them, and plans a
 // change of the nodes. "quorumlock -help" lists its commands, flags and exit statuses. "go run"
-// turns every failure into status 1, so install the command for use in scripts.
+// turns every failure into status 1, so install the command for use in scripts. The module is not
+// published yet, so do that from the root of a checkout:
 //
-//	go install github.com/quorumlock/quorumlock/redlock/cmd/quorumlock@latest
+//	go install ./redlock/cmd/quorumlock
 //	quorumlock -addrs a:6379,b:6379,c:6379 -prefix shop: nodes
 //
 // The command talks only to the nodes, so it works while your service is down. Only run, rerun,
