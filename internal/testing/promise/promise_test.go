@@ -29,7 +29,7 @@ func checkout(t *testing.T) string {
 // releases returns the release directories in testdata.
 func releases(t *testing.T) []string {
 	t.Helper()
-	found, err := filepath.Glob("testdata/*/api.txt")
+	found, err := filepath.Glob("testdata/*/record.json")
 	if err != nil || len(found) == 0 {
 		t.Fatalf("no release in testdata: %v", err)
 	}
@@ -55,8 +55,13 @@ func TestReleasedAPIIsUnchanged(t *testing.T) {
 		today = append(today, symbol.Line)
 	}
 	wantRecorded(t, "api.txt", today)
-	for _, nested := range []string{"otelquorumlock", "pgxcheckpoint"} {
-		want := "func schedule/" + nested + ".New("
+	modules, err := filepath.Glob(filepath.Join("..", "..", "..", "schedule", "*", "go.mod"))
+	if err != nil || len(modules) == 0 {
+		t.Fatalf("no nested module: %v", err)
+	}
+	for _, file := range modules {
+		nested := filepath.Base(filepath.Dir(file))
+		want := "func schedule/" + nested + "."
 		if !strings.Contains(strings.Join(today, ""), want) {
 			t.Errorf("a release would not record the module %s: no line has %q", nested, want)
 		}
@@ -77,24 +82,15 @@ func TestReleasedSurfaceIsUnchanged(t *testing.T) {
 	wantRecorded(t, "surface.txt", today)
 }
 
-// wantRecorded fails the test unless today contains every line that any release has in the named
-// file.
+// wantRecorded fails the test unless today contains every line of the named record.
 func wantRecorded(t *testing.T, name string, today []string) {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join("testdata", "*", name))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no release has %s: %v", name, err)
+	lost, err := LostLines(filepath.Join("testdata", name), today)
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, file := range files {
-		listed, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for line := range strings.Lines(string(listed)) {
-			if line = strings.TrimSpace(line); !slices.Contains(today, line) {
-				t.Errorf("gone or changed since %s: %s", filepath.Base(filepath.Dir(file)), line)
-			}
-		}
+	for _, line := range lost {
+		t.Errorf("released, but now gone or changed: %s", line)
 	}
 }
 

@@ -1,8 +1,8 @@
-// Command record creates the directory of a release in internal/testing/promise/testdata. Its
-// arguments are the version and, if the version has no tag, its commit. It records the release's
-// exported API, its operator-facing names (surface.txt), and the data that a crashed service leaves
-// on three nodes. It needs git and redis-server and takes two to three minutes. Run it in the root
-// of the repository.
+// Command record adds a release to internal/testing/promise/testdata. Its arguments are the version
+// and, if the version has no tag, its commit. It records the release's exported API, its
+// operator-facing names (surface.txt), and the data that a crashed service leaves on three nodes.
+// It fails if the release lacks a line of the recorded API or surface. It needs git and
+// redis-server and takes two to three minutes. Run it in the root of the repository.
 package main
 
 import (
@@ -34,10 +34,10 @@ func main() {
 	}
 }
 
-// record creates the directory of a release. It leaves nothing behind if it fails, and never
-// changes an existing directory.
+// record adds a release to testdata. It never changes the directory of an existing release.
 func record(release, commit string) error {
-	dir := filepath.Join(here, "testdata", release)
+	testdata := filepath.Join(here, "testdata")
+	dir := filepath.Join(testdata, release)
 	if _, err := os.Stat(dir); err == nil {
 		return fmt.Errorf("%s already exists; a recorded release must not change", dir)
 	}
@@ -66,11 +66,11 @@ func record(release, commit string) error {
 	if err := writeData(program, staging); err != nil {
 		return err
 	}
-	if err := os.CopyFS(dir, os.DirFS(staging)); err != nil {
-		return errors.Join(err, os.RemoveAll(dir))
+	if err := publish(staging, testdata, release); err != nil {
+		return err
 	}
 	log.Print("made ", dir)
-	return os.Rename(filepath.Join(dir, "names.go"), filepath.Join(here, "testdata", "names.go"))
+	return nil
 }
 
 // extract puts the files of a commit into a directory.
