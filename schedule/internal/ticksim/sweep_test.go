@@ -70,7 +70,7 @@ type sweep struct {
 	replicas int
 }
 
-var sweptUses = []use{useNewScheduler, useScheduler, useElector}
+var sweptUses = []use{useNewScheduler, useScheduler, useConcurrency, useElector}
 
 func quickSweeps() (sweeps []sweep) {
 	for _, use := range sweptUses {
@@ -95,6 +95,8 @@ func allSweeps() (sweeps []sweep) {
 	add(time.Second, 10, zones, regions)
 	add(10*time.Second, 10, regions, far)
 	add(time.Minute, 3, regions)
+	// A claim can give up its slot after a second, which leaves this job little time.
+	add(2*time.Second, 3, regions, five)
 	return sweeps
 }
 
