@@ -21,6 +21,15 @@ var slotMutants = []Mutant{
 		Run:     "^(TestUndecidedTickGivesUpItsSlot)$",
 	},
 	{
+		Name:    "slots: the owner of an unfinished commit gives up its slot",
+		Rule:    "the only replica that can start a tick keeps trying",
+		File:    "schedule/internal/claim/retry.go",
+		Old:     "!tries.unfinished && ",
+		New:     "",
+		Package: "./schedule/internal/claim",
+		Run:     "^(TestOwnerOfAnUnfinishedCommitKeepsItsSlot)$",
+	},
+	{
 		Name:    "slots: a tick from before a restart waits for its Grace",
 		Rule:    "a tick that cannot start on time any more is caught up or reported soon",
 		File:    "schedule/internal/recovery/decide.go",
