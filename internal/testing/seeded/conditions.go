@@ -83,11 +83,14 @@ func (c Conditions) Prepare(r *rand.Rand, nodes []*fakenode.Node) {
 	}
 }
 
+// A Flap is one period in which the Minority was cut off, if its Fault is Flaps.
+type Flap struct{ From, To time.Time }
+
 // Worsen applies the Slowdown and the Fault now. It returns at the latest a few seconds after done
-// is closed.
+// is closed, with the flaps that it has caused.
 func (c Conditions) Worsen(
 	r *rand.Rand, nodes []*fakenode.Node, trace *Trace, done <-chan struct{},
-) {
+) (flaps []Flap) {
 	trace.Printf("network", "slows down by %v", c.Slowdown)
 	for i, n := range nodes {
 		c.setTrip(r, n, c.Trips[i]+c.Slowdown)
@@ -120,16 +123,19 @@ func (c Conditions) Worsen(
 		})
 	case Flaps:
 		for {
+			from := time.Now()
 			apply("is cut off", cut)
 			time.Sleep(time.Second + upTo(r, time.Second))
+			flaps = append(flaps, Flap{from, time.Now()})
 			apply("is back", func(n *fakenode.Node) { n.Faults().Partition(false) })
 			select {
 			case <-time.After(time.Second + upTo(r, time.Second)):
 			case <-done:
-				return
+				return flaps
 			}
 		}
 	}
+	return nil
 }
 
 func (c Conditions) setTrip(r *rand.Rand, n *fakenode.Node, trip time.Duration) {
