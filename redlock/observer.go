@@ -15,6 +15,10 @@ import (
 //
 // If a node fails and recovers more than five times in quick succession, Node gets only its last
 // failure and recovery of every 10 s, as the log does.
+//
+// A recovery means that the node answers again. After a restart it votes only when its quarantine
+// ends, by default 10 s later. Before you stop the next node, wait until Client.Nodes reports that
+// this one votes.
 type Observer struct {
 	Round  func(Round)      // a request to the nodes was decided
 	Gained func(Event)      // a lock was won; not for Resume

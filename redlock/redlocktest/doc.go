@@ -8,7 +8,7 @@
 //
 // Inside a testing/synctest bubble time is virtual, so waiting for a lost lock costs nothing. Start
 // the nodes and clients inside the bubble, with the bubble's t. Outside a bubble time is real, so
-// use a short TTL.
+// use a short TTL. In FIPS 140 mode, test outside a bubble, because crypto/rand panics inside one.
 //
 // Fresh nodes vote immediately. A restarted node is quarantined like a real one, whether or not it
 // kept its data.
