@@ -17,7 +17,9 @@ import (
 // context.DeadlineExceeded only if that context has ended.
 var (
 	// ErrHeld means that a majority of the nodes reports another holder, or keeps the lock for an
-	// earlier waiter. The nodes in Config.Joining count towards that majority. Try again later.
+	// earlier waiter. The nodes in Config.Joining count towards that majority. A wait also ends
+	// with ErrHeld if the name was held, and contenders have since split the votes of healthy nodes.
+	// Try again later.
 	ErrHeld = errors.New("redlock: held by another")
 
 	// ErrNoQuorum means that too few nodes voted in time, that contenders split the votes, or that
@@ -51,7 +53,7 @@ type RoundError struct {
 
 	// Holder is the identity of the other client that has the key on the most nodes, if there is
 	// one. With ErrHeld, that client has a majority. After a wait, Holder is "an earlier waiter" if
-	// the lock was just passing to one.
+	// the lock was just passing to one, and empty if the votes were split.
 	Holder string
 	// Remaining is how long Holder's lock lasts unless it is renewed, or math.MaxInt64 if its keys
 	// never expire. If too few nodes vote because they are new or restarted, Remaining is instead
@@ -63,6 +65,8 @@ type RoundError struct {
 	detail      string  // explains the failure, beyond its kinds
 	self        string  // this client's identity
 	quarantined bool    // Remaining refers to the nodes' quarantine, not to Holder's key
+	split       bool    // contenders have split the votes, and no node has failed
+	heldHere    bool    // a call of this client has the lock, which is one of the application's
 }
 
 // Error says what happened to which lock, and names the holder or the failed nodes.
@@ -78,50 +82,50 @@ func (e *RoundError) Error() string {
 			b.WriteString(", ")
 		}
 		if kind == ErrHeld && e.Op == "lock" && e.heldBySelf() {
-			b.WriteString(heldBySelfText(e.Name)) // not "by another"
+			b.WriteString(e.heldBySelfText()) // not "by another"
 			continue
 		}
 		b.WriteString(strings.TrimPrefix(kind.Error(), "redlock: "))
 	}
 	e.writeVotes(&b)
-	if e.Holder != "" {
-		found := "found a key of" // a contender's key, or a former holder's stale key
-		if slices.Contains(e.kinds, ErrHeld) {
-			found = "held by"
-		}
-		fmt.Fprintf(&b, "; %s %s", found, holderText(e.Holder))
-		if e.heldBySelf() {
-			b.WriteString(", this client's own identity")
-		}
-		if e.Remaining > 0 && !e.quarantined {
-			if e.heldBySelf() {
-				b.WriteByte(',')
-			}
-			if e.Remaining > never {
-				b.WriteString(" indefinitely: its key has no expiry")
-			} else {
-				fmt.Fprintf(&b, " for another %v unless renewed", roundDuration(e.Remaining))
-			}
-		}
+	if e.Holder != "" && !e.heldHere {
+		e.writeHolder(&b)
 	}
 	writeNodes(&b, e.Errs)
 	return b.String()
 }
 
-// heldBySelf reports whether the holder has this client's identity. That usually means the caller
-// holds the lock, but several clients may share one identity.
+// writeHolder writes whose key the nodes have, and when that key expires.
+func (e *RoundError) writeHolder(b *strings.Builder) {
+	found := "found a key of" // a contender's key, or a former holder's stale key
+	if slices.Contains(e.kinds, ErrHeld) {
+		found = "held by"
+	}
+	fmt.Fprintf(b, "; %s %s", found, holderText(e.Holder))
+	if e.heldBySelf() {
+		b.WriteString(", this client's own identity")
+	}
+	switch {
+	case e.Remaining <= 0 || e.quarantined:
+	case e.Remaining > never:
+		b.WriteString(" indefinitely: its key has no expiry")
+	default:
+		fmt.Fprintf(b, " (expires in %v unless released or renewed)", roundDuration(e.Remaining))
+	}
+}
+
+// heldBySelf reports whether the holder has this client's identity, which other clients may share.
 func (e *RoundError) heldBySelf() bool { return e.Holder != "" && e.Holder == e.self }
 
-// heldBySelfText describes a lock that this client's identity holds. Only an application's own lock
-// can be nested by mistake.
-func heldBySelfText(name string) string {
+// heldBySelfText describes a lock that this client's identity holds.
+func (e *RoundError) heldBySelfText() string {
 	switch {
-	case strings.HasPrefix(name, keyspace.RunLock):
+	case strings.HasPrefix(e.Name, keyspace.RunLock):
 		return "held for a run of the job"
-	case strings.HasPrefix(name, keyspace.Reserved):
-		return "already held"
+	case e.heldHere:
+		return "held by another call of this process"
 	}
-	return "already held, perhaps by the caller itself"
+	return "already held"
 }
 
 // holderText formats a holder's identity for display. Any writer to the nodes may have set it, so

@@ -31,37 +31,48 @@ func TestTextOfAHeldLock(t *testing.T) {
 		b := f.user(redlock.Config{})
 		f.warmUp(b)
 		wantText(t, f.tryLock(b, "k"), `redlock: lock "k": held by another; `+
-			`held by web-3:4711 for another 10s unless renewed`)
+			`held by web-3:4711 (expires in 10s unless released or renewed)`)
 		synctest.Wait()
 	})
 }
 
-// A program that takes the same lock twice waits for itself. The error must show that.
+// The holder is usually another request of a service, so the error must not blame the caller.
 func TestTextOfALockHeldBySelf(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(f *fixture) {
 		a := f.user(redlock.Config{Identity: "web-3:4711"})
-		f.mustLock(a, "k")
-		own := `; held by web-3:4711, this client's own identity, for another `
-		if text := fmt.Sprint(f.tryLock(a, "k")); !strings.Contains(text, own) {
-			t.Errorf("got %q, want %q", text, own)
-		}
+		l := f.mustLock(a, "k")
+		const own = `redlock: lock "k": held by another call of this process`
+		wantText(t, f.tryLock(a, "k"), own)
 		_, err := a.Lock(f.withTimeout(time.Second), "k")
-		if text := fmt.Sprint(err); !strings.Contains(text, own) {
-			t.Errorf("after a wait: got %q, want %q", text, own)
+		wantText(t, err, own+", context deadline exceeded")
+		for range 2 {
+			go a.Lock(f.withTimeout(2*time.Second), "k")
 		}
-		// "Held by another" and "this client's own" in one line would contradict each other.
-		wantText(t, f.tryLock(a, "k"), `redlock: lock "k": already held, perhaps by the caller itself; `+
-			`held by web-3:4711, this client's own identity, for another 9s `+
-			`unless renewed`)
-		if !errors.Is(err, redlock.ErrHeld) {
-			t.Errorf("got %v, want %v", err, redlock.ErrHeld)
-		}
-		b := f.user(redlock.Config{Identity: "web-4:4711"})
-		if text := fmt.Sprint(f.tryLock(b, "k")); strings.Contains(text, "own") {
-			t.Errorf("another client's error: got %q", text)
-		}
+		_, err = a.Lock(f.Context(), "k", redlock.WithMaxWait(time.Second))
+		wantText(t, err, own+", WithMaxWait reached (3 calls of this client were waiting)")
+		time.Sleep(2 * time.Second)
+		f.wantErr(l.Unlock(f.Context()))
+
+		// Processes can share an identity.
+		f.mustLock(f.user(redlock.Config{Identity: "web-3:4711"}), "k")
+		wantText(t, f.tryLock(a, "k"), `redlock: lock "k": already held; held by web-3:4711,`+
+			` this client's own identity (expires in 10s unless released or renewed)`)
 		synctest.Wait()
+	})
+}
+
+// On some servers the last braces of a key are its hash tag, so those in a name defeat the Prefix.
+func TestTextOfANameWithBraces(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		u := f.user(redlock.Config{Prefix: "{shop}:"})
+		f.warmUp(u)
+		f.nodes[0].Refuse("CROSSSLOT Keys in request don't hash to the same slot")
+		const want = "remove the braces from the name"
+		if text := fmt.Sprint(f.tryLock(u, "order:{42}")); !strings.Contains(text, want) {
+			t.Errorf("got %q, want %q", text, want)
+		}
 	})
 }
 
@@ -79,7 +90,7 @@ func TestTextOfAnUnprintableHolder(t *testing.T) {
 		} {
 			f.setKey("k", value, time.Minute)
 			wantText(t, f.tryLock(u, "k"), `redlock: lock "k": held by another; `+
-				`held by `+shown+` for another 1m0s unless renewed`)
+				`held by `+shown+` (expires in 1m0s unless released or renewed)`)
 		}
 		synctest.Wait()
 	})

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/quorumlock/quorumlock/internal/diagnosis"
+	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -18,6 +20,8 @@ func (c *Client) outcomeError(op, name string, out quorum.Outcome) *RoundError {
 	}
 	e := c.noQuorumError(op, name, f)
 	e.quarantined = e.quarantined && out.Verdict == vote.NoQuorum
+	e.split = out.Verdict == vote.Split && out.Err == nil && len(out.Errs) == 0
+	e.heldHere = f.Kind == ErrHeld && e.heldBySelf() && !isReserved(name) && c.renewer.has(name)
 	return e
 }
 
@@ -54,8 +58,12 @@ func (c *Client) heldBySelfError(l *Lock) *RoundError {
 	e.kinds = []error{ErrHeld}
 	e.Holder = c.cfg.Identity
 	e.Remaining = l.Remaining()
+	e.heldHere = !isReserved(l.name)
 	return e
 }
+
+// isReserved reports whether a lock belongs to this module, and not to the application.
+func isReserved(name string) bool { return strings.HasPrefix(name, keyspace.Reserved) }
 
 // isQuarantined reports whether a node did not vote because it is new or has restarted.
 func isQuarantined(n quorum.NodeErr) bool {

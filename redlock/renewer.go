@@ -2,7 +2,6 @@ package redlock
 
 import (
 	"container/heap"
-	"slices"
 	"sync"
 	"time"
 )
@@ -14,6 +13,7 @@ type renewer struct {
 
 	mu      sync.Mutex // guards below; taken after Lock.mu, never before
 	locks   lockHeap
+	names   map[string]int // how many of the locks have each name
 	timer   *time.Timer
 	timerAt time.Duration // the time that the timer is set for; 0: not set
 	closed  bool
@@ -38,6 +38,7 @@ func (r *renewer) schedule(l *Lock, due time.Duration) bool {
 	l.due = due
 	if l.index < 0 {
 		heap.Push(&r.locks, l)
+		r.names[l.name]++
 	} else {
 		heap.Fix(&r.locks, l.index)
 	}
@@ -49,8 +50,13 @@ func (r *renewer) schedule(l *Lock, due time.Duration) bool {
 func (r *renewer) remove(l *Lock) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if l.index >= 0 {
-		heap.Remove(&r.locks, l.index)
+	if l.index < 0 {
+		return
+	}
+	heap.Remove(&r.locks, l.index)
+	r.names[l.name]--
+	if r.names[l.name] == 0 {
+		delete(r.names, l.name)
 	}
 }
 
@@ -153,7 +159,7 @@ func (r *renewer) all() []*Lock {
 func (r *renewer) has(name string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.ContainsFunc(r.locks, func(l *Lock) bool { return l.name == name })
+	return r.names[name] > 0
 }
 
 // close stops the timer and returns the locks that are held.

@@ -326,7 +326,7 @@ func TestSpecRetryIsBounded(t *testing.T) {
 		f.wantErr(err, redlock.ErrNoQuorum)
 		f.wantTook(began, time.Millisecond, 2*redlock.DefaultMinorityWait)
 		if text := err.Error(); strings.Contains(text, "held by") ||
-			!strings.Contains(text, "; found a key of x for another 1m0s") {
+			!strings.Contains(text, "; found a key of x (expires in 1m0s") {
 			f.Errorf("got %q, want it to name x's key without calling the lock held", text)
 		}
 	})

@@ -572,6 +572,43 @@ func TestCloseWhileCallersWait(t *testing.T) {
 	})
 }
 
+// The votes for a busy name are often split while it passes to the next holder.
+func TestAWaitThatEndsOnASplit(t *testing.T) {
+	t.Parallel()
+	for name, scene := range map[string]struct {
+		wasHeld, nodeFails bool
+		want               error
+	}{
+		"after the name was held":   {wasHeld: true, want: redlock.ErrHeld},
+		"of a name never seen held": {want: redlock.ErrNoQuorum},
+		"because a node has failed": {wasHeld: true, nodeFails: true, want: redlock.ErrNoQuorum},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			forEachWaitingCall(t, func(f *fixture, u *user, call waitingCall) {
+				split := func() {
+					for i, other := range []string{"x", "y", "z"} {
+						f.nodes[i].Set("k", "ql1:"+other+"/!", time.Hour)
+					}
+					f.nodes[2].Faults().Down(scene.nodeFails)
+				}
+				if scene.wasHeld {
+					f.setKey("k", "other", time.Hour)
+					time.AfterFunc(time.Second, split)
+				} else {
+					split()
+				}
+				go func() { // gives up in the client's queue
+					time.Sleep(5 * time.Second)
+					f.wantErr(call(f.Context(), u, longWork, redlock.WithMaxWait(time.Second)), scene.want)
+				}()
+				f.wantErr(call(f.withTimeout(10*time.Second), u, longWork, redlock.WithMaxWait(time.Hour)),
+					scene.want, context.DeadlineExceeded)
+			})
+		})
+	}
+}
+
 // Split votes must not be logged as a quarantine. An operator might then call Admit while locks are
 // held.
 func TestSplitVotesAreNotLoggedAsQuarantine(t *testing.T) {
