@@ -31,6 +31,7 @@ func TestTheKindsOfLocksAreKeptApart(t *testing.T) {
 			"lock.wait.duration.count{lock.kind=user}":   1,
 			"lock.wait.duration.count{lock.kind=leader}": 1,
 
+			"lock.failed.duration.count{error.type=held,lock.kind=user}":         1,
 			"round.duration.count{lock.kind=user,round.op=unlock}":               1,
 			"round.duration.count{error.type=held,lock.kind=user,round.op=lock}": 1,
 		})
@@ -47,6 +48,27 @@ func TestLostLocksAreCountedFromZero(t *testing.T) {
 		f.advance(time.Minute)
 		f.want(series{"lock.lost{lock.kind=user}": 1, "lock.lost{lock.kind=run}": 0,
 			"lock.hold.duration.count{error.type=lost,lock.kind=user}": 1})
+	})
+}
+
+func TestNoLockIsHeldAfterAnOutageWithFailedUnlocks(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(f *fixture) {
+		client := f.client()
+		lock, err := client.Lock(f.Context(), "unlocked")
+		f.must(err)
+		_, err = client.Lock(f.Context(), "lost")
+		f.must(err)
+		f.want(series{"lock.held{lock.kind=user}": 2, "lock.unlock.failed{lock.kind=user}": 0})
+		f.stopMajority()
+		for range 2 {
+			if err := lock.Unlock(f.Context()); !errors.Is(err, redlock.ErrNoQuorum) {
+				f.Fatalf("got %v, want ErrNoQuorum", err)
+			}
+		}
+		f.advance(time.Minute)
+		f.want(series{"lock.held{lock.kind=user}": 0, "lock.unlock.failed{lock.kind=user}": 1,
+			"lock.lost{lock.kind=user}": 1})
 	})
 }
 
