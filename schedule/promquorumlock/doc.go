@@ -7,7 +7,7 @@
 //
 // It is a separate module, because it imports client_golang. Each part works independently:
 //
-//	Locks           for redlock.Config.Observer   quorumlock_lock_*, quorumlock_locks_held
+//	Locks           for redlock.Config.Observer   your locks
 //	Watch           with a client                 the nodes and their quorum
 //	WatchLocker     with a Locker                 its jobs, and the nodes
 //	WatchScheduler  with a Scheduler              its jobs, and the nodes

@@ -40,13 +40,13 @@ func newLockMetrics() lockMetrics {
 			Help:    "Time for which a lock was held, however it ended.",
 			Buckets: []float64{.001, .005, .01, .05, .1, .5, 1, 5, 10, 60, 600, 3600}}),
 		held: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "quorumlock_locks_held", ConstLabels: user,
+			Name: "quorumlock_lock_held", ConstLabels: user,
 			Help: "Locks that this process has acquired and still holds."}),
 		lost: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "quorumlock_lock_lost_total", ConstLabels: user,
 			Help: "Locks that were lost while held."}),
 		failedUnlocks: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "quorumlock_lock_failed_unlocks_total", ConstLabels: user,
+			Name: "quorumlock_lock_unlock_failed_total", ConstLabels: user,
 			Help: "Locks whose release no majority confirmed. Others may have to wait for their TTL."}),
 	}
 	// Start each series at 0. A series that starts at 1 shows no increase.

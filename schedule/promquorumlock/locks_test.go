@@ -13,10 +13,10 @@ import (
 
 const (
 	user          = `{quorumlock_lock_kind="user"}`
-	locksHeld     = "locks_held" + user
+	locksHeld     = "lock_held" + user
 	holds         = "lock_hold_seconds_count" + user
 	lost          = "lock_lost_total" + user
-	failedUnlocks = "lock_failed_unlocks_total" + user
+	failedUnlocks = "lock_unlock_failed_total" + user
 )
 
 // waits names the count or the sum of the waits with an outcome.
