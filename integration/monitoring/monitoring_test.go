@@ -79,7 +79,10 @@ func TestWithPrometheus(t *testing.T) {
 		must(t, err)
 		p.await(t, `count(quorumlock_node_replica_wait_seconds{quorumlock_remedy=~"follow .*"}) == 3`)
 	})
-	t.Run("promtool accepts the metrics", func(t *testing.T) { lint(t, shop); lint(t, mail) })
+	t.Run("promtool accepts the metrics", func(t *testing.T) {
+		lint(t, scrape(t, shop)...)
+		lint(t, scrape(t, mail)...)
+	})
 	t.Run("all names in the files exist", func(t *testing.T) { checkNames(t, shop, moved) })
 	t.Run("every panel has data", func(t *testing.T) { checkPanels(t, p) })
 }
@@ -98,8 +101,8 @@ func scrape(t *testing.T, s *service) (pages [][]byte) {
 	return pages
 }
 
-func lint(t *testing.T, s *service) {
-	for _, page := range scrape(t, s) {
+func lint(t *testing.T, pages ...[]byte) {
+	for _, page := range pages {
 		cmd := exec.CommandContext(t.Context(), "promtool", "check", "metrics")
 		cmd.Stdin = bytes.NewReader(page)
 		if out, err := cmd.CombinedOutput(); err != nil {
