@@ -5,6 +5,7 @@ updates:
   - package-ecosystem: gomod
     directories:
       - /
+      - /examples/service
       - /schedule/otelquorumlock
       - /schedule/pgxcheckpoint
       - /schedule/promquorumlock

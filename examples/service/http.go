@@ -10,11 +10,16 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
-func routes(locker *schedule.Locker, store store, password string) http.Handler {
+func routes(
+	locker *schedule.Locker, registry prometheus.Gatherer, store store, password string,
+) http.Handler {
 	handlers := status.ForLocker(locker)
 	// The page has no login of its own. In this example, every admin may use all controls.
 	page := handlers.Page(status.WithTitle("Shop"),
@@ -22,7 +27,7 @@ func routes(locker *schedule.Locker, store store, password string) http.Handler 
 
 	mux := http.NewServeMux()
 	mux.Handle("/jobs/", adminOnly(password, http.StripPrefix("/jobs", page)))
-	mux.Handle("GET /metrics", handlers.Metrics())
+	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	mux.Handle("GET /healthz", handlers.Health())
 	mux.Handle("GET /{$}", http.RedirectHandler("/jobs/", http.StatusFound))
 

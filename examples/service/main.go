@@ -21,9 +21,11 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/promquorumlock"
 )
 
 // At shutdown, canceled tasks and then requests get this long to return. The sum stays below the
@@ -64,12 +66,15 @@ func run(ctx context.Context) error {
 		return fmt.Errorf("DATA_DIR must be a writable directory: %w", err)
 	}
 	defer store.root.Close()
+	metrics := promquorumlock.New()
+	prometheus.MustRegister(metrics) // beside the metrics of the Go runtime, and your own
 	client, err := redlock.New(redlock.Config{
 		Addrs:   splitList(addrs),
 		Joining: splitList(os.Getenv("QUORUMLOCK_JOINING")), // set only while the nodes change
 		Prefix:  os.Getenv("QUORUMLOCK_PREFIX"),
 
 		TrustAOF: os.Getenv("TRUST_AOF") == "true", // see compose.yml
+		Observer: metrics.Locks(),
 	})
 	if err != nil {
 		return fmt.Errorf("QUORUMLOCK_ADDRS, QUORUMLOCK_JOINING or QUORUMLOCK_PREFIX: %w", err)
@@ -77,6 +82,9 @@ func run(ctx context.Context) error {
 	defer client.Close()
 	locker, err := schedule.NewLocker(client)
 	if err != nil {
+		return err
+	}
+	if err := metrics.WatchLocker(locker); err != nil {
 		return err
 	}
 	listener, err := net.Listen("tcp", cmp.Or(os.Getenv("LISTEN"), "127.0.0.1:8080"))
@@ -88,7 +96,7 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return serve(ctx, scheduler, listener, routes(locker, store, password))
+	return serve(ctx, scheduler, listener, routes(locker, prometheus.DefaultGatherer, store, password))
 }
 
 // splitList returns the entries of a list that is separated by commas.

@@ -14,9 +14,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/promquorumlock"
 )
 
 func must(t *testing.T, err error) {
@@ -35,15 +38,18 @@ func newShop(t *testing.T) shop {
 
 // startReplica starts the service on in-memory nodes.
 func startReplica(t *testing.T, nodes *redlocktest.Quorum, shop shop) http.Handler {
-	client, err := nodes.Client(redlock.Config{})
+	metrics, registry := promquorumlock.New(), prometheus.NewRegistry()
+	must(t, registry.Register(metrics))
+	client, err := nodes.Client(redlock.Config{Observer: metrics.Locks()})
 	must(t, err)
 	locker, err := schedule.NewLocker(client)
 	must(t, err)
+	must(t, metrics.WatchLocker(locker))
 	scheduler, err := newScheduler(locker, shop)
 	must(t, err)
 	scheduler.Start()
 	t.Cleanup(func() { must(t, scheduler.Shutdown()) })
-	return routes(locker, shop.store, "secret")
+	return routes(locker, registry, shop.store, "secret")
 }
 
 func sendRequest(replica http.Handler, request, password string) *httptest.ResponseRecorder {
