@@ -113,6 +113,24 @@ func Strongest(seen []Inspection) (holder string, nodes int, left time.Duration)
 	return holder, nodes, vote.UntilFree(remaining, free, silent, vote.Majority(len(seen)))
 }
 
+// TokenOf returns the fencing token of a holder, judging by the counters of the nodes with its key.
+// A node that got the key later, as by a repair, can have a larger counter from its floor. So the
+// most common counter counts, and of equally common ones the smallest.
+func TokenOf(seen []Inspection, holder string) (token uint64) {
+	nodes := make(map[uint64]int, len(seen)) // by counter
+	for _, s := range seen {
+		if s.Holder == holder && s.Register != 0 {
+			nodes[s.Register]++
+		}
+	}
+	for counter, n := range nodes {
+		if n > nodes[token] || n == nodes[token] && counter < token {
+			token = counter
+		}
+	}
+	return token
+}
+
 // A FreeResult is one node's result of Free.
 type FreeResult struct {
 	Freed  bool

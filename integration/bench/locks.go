@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -24,7 +25,16 @@ type lockCase struct {
 	nodes   redisproc.Nodes
 	callers int
 	pause   time.Duration // of the only caller after each unlock; not counted
+	names   naming
 }
+
+// A naming says which names a caller locks.
+type naming int
+
+const (
+	oneName  naming = iota // the same in each operation
+	newNames               // as with a lock for each order
+)
 
 // occasional is the pause before an occasional lock. Each turn of that case is one lock of a new
 // name, so that the table shows the median lock.
@@ -40,7 +50,7 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 	t = report.Table{
 		Title: "Lock and unlock without contention", Columns: turnColumns,
 		Method: fmt.Sprintf("An operation is one lock and its unlock. All callers are in one"+
-			" process, and each has its own name. Each library runs for %v in each of %d rounds,"+
+			" process, and each has its own names. Each library runs for %v in each of %d rounds,"+
 			" in random order; a single caller does so in turns of %v. \"own client\" passes"+
 			" go-redis clients with default options in Config.Redis, instead of Config.Addrs."+
 			" The bare scripts are quorumlock's, sent to a majority without a library. With"+
@@ -53,16 +63,17 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 	}
 	defer func() { err = errors.Join(err, durable.Close()) }()
 	for _, c := range []lockCase{
-		{"1 node, occasional", r.nodes[:1], 1, occasional},
-		{"3 nodes, 1 caller, 5 ms apart", r.nodes[:3], 1, 5 * time.Millisecond},
-		{"5 nodes, 1 caller, 5 ms apart", r.nodes, 1, 5 * time.Millisecond},
-		{"5 nodes, 1 caller", r.nodes, 1, 0},
-		{"5 nodes, 64 callers", r.nodes, 64, 0},
-		{"5 nodes, 512 callers", r.nodes, 512, 0},
-		{"1 node, 1 caller", r.nodes[:1], 1, 0},
-		{"1 node, 64 callers", r.nodes[:1], 64, 0},
-		{"1 node, fsync, 1 caller", durable, 1, 0},
-		{"1 node, fsync, 64 callers", durable, 64, 0},
+		{"1 node, occasional", r.nodes[:1], 1, occasional, newNames},
+		{"3 nodes, 1 caller, 5 ms apart", r.nodes[:3], 1, 5 * time.Millisecond, oneName},
+		{"5 nodes, 1 caller, 5 ms apart", r.nodes, 1, 5 * time.Millisecond, oneName},
+		{"5 nodes, 1 caller", r.nodes, 1, 0, oneName},
+		{"5 nodes, 64 callers", r.nodes, 64, 0, oneName},
+		{"5 nodes, 64 callers, new names", r.nodes, 64, 0, newNames},
+		{"5 nodes, 512 callers", r.nodes, 512, 0, oneName},
+		{"1 node, 1 caller", r.nodes[:1], 1, 0, oneName},
+		{"1 node, 64 callers", r.nodes[:1], 64, 0, oneName},
+		{"1 node, fsync, 1 caller", durable, 1, 0, oneName},
+		{"1 node, fsync, 64 callers", durable, 64, 0, oneName},
 	} {
 		if !strings.Contains(c.label, r.only) {
 			continue
@@ -141,9 +152,11 @@ func (c lockCase) loop(
 	start := time.Now()
 	for caller := range c.callers {
 		callers.Go(func() {
-			// Reuse the name, as a service does: each new name leaves a fencing counter behind.
 			name := lib.Key(c.label, caller)
 			for time.Since(start) < d && ctx.Err() == nil {
+				if c.names == newNames {
+					name = lib.Key(c.label, rand.Int64())
+				}
 				if peers.LockUnlock(ctx, client, name) == nil {
 					pairs.Add(1)
 				} else {

@@ -10,7 +10,7 @@ import (
 const tokenFalls = "a token does not grow"
 
 func fencingRows() []Row {
-	return slices.Concat(fencingCounters(), fencingRestarts())
+	return slices.Concat(fencingCounters(), fencingRestarts(), fencingDeletions())
 }
 
 func fencingRow(name, label string, c fencing.Config, w Want) Row {
@@ -90,5 +90,33 @@ func fencingRestarts() []Row {
 			fencingWith(small, noFloor), breaks(tokenFalls, 44_562)),
 		fencingRow("restart, repairs", "F2 F3", repairs, holds(1_048_145)),
 		fencingRow("restart, repairs with the token", "F2 F3", repairsWithToken, holds(946_216)),
+	}
+}
+
+func fencingDeletions() []Row {
+	// Nodes delete their counters at any time, and an admission can lower a floor.
+	forget := fencing.Config{
+		Rules: fencing.Sound(), Attempts: 2, Behind: 1, Ahead: 1,
+		FirstTime: 2, LastTime: 3, MaxTTL: 3, Forgets: 2, Admits: 1,
+	}
+	// One node deletes its counter, and another loses it.
+	restart := fencing.Config{
+		Rules: fencing.Sound(), Attempts: 2, Behind: 1,
+		FirstTime: 2, LastTime: 3, MaxTTL: 1, Forgets: 2, Restarts: 1,
+	}
+	repairs := forget
+	repairs.Admits = 0
+	repairs.Repairs, repairs.RepairWithToken, repairs.Lapses = true, true, 1
+
+	noRaise := func(r *fencing.Rules) { r.ForgetRaises = false }
+	anyCounter := func(r *fencing.Rules) { r.ForgetOnlyPast = false }
+	return []Row{
+		fencingRow("forget", "F4", forget, holds(81_416)),
+		fencingRow("forget/the floor stays", "F4",
+			fencingWith(forget, noRaise), breaks(tokenFalls, 21_020)),
+		fencingRow("forget/a counter ahead of the clock", "F4",
+			fencingWith(forget, anyCounter), breaks(tokenFalls, 53_494)),
+		fencingRow("forget, restart", "F2 F4", restart, holds(227_584)),
+		fencingRow("forget, repairs", "F3 F4", repairs, holds(484_313)),
 	}
 }

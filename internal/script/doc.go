@@ -7,7 +7,7 @@
 //
 // Package keyspace lists the keys. Several scripts write to the hash of a lock or a job:
 //
-//	token                   acquire.lua     the fencing counter
+//	token                   acquire.lua     the fencing counter; forget.lua deletes it
 //	t<time>, from, request  commit.lua      tick records
 //	e<time>                 result.lua      run results
 //	r<time>                 retry.lua       failed calls of a run in progress

@@ -22,6 +22,10 @@ type Rules struct {
 	RaiseFirst bool
 	// RaiseOwnKey: a node accepts a raise only while it still has the attempt's key.
 	RaiseOwnKey bool
+	// ForgetRaises: a node that deletes its counter raises its floor above it (F4).
+	ForgetRaises bool
+	// ForgetOnlyPast: a node deletes no counter that has reached its time (F4).
+	ForgetOnlyPast bool
 }
 
 // Sound returns the protocol with all rules enabled.
@@ -32,6 +36,8 @@ func Sound() Rules {
 		Floor:           true,
 		RaiseFirst:      true,
 		RaiseOwnKey:     true,
+		ForgetRaises:    true,
+		ForgetOnlyPast:  true,
 	}
 }
 
@@ -58,6 +64,11 @@ type Config struct {
 	Duplicates uint8
 	// Restarts is how many times a node may restart empty.
 	Restarts uint8
+	// Forgets is how many times a node may delete the counter of the free lock.
+	Forgets uint8
+	// Admits is how many times a node may get an admission that sets its floor to its time, whatever
+	// the floor was. That is the worst that an operator, or a client of an earlier release, can do.
+	Admits uint8
 }
 
 // Check explores the model within the bounds of c and up to limit states.

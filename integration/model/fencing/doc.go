@@ -13,4 +13,5 @@
 //   - F2: a proposal is capped by the node's time, and a node that lost its counter starts above
 //     every token that it can have issued.
 //   - F3: tokens grow even if a key that was repaired or granted late lacks the raised token.
+//   - F4: a node deletes only a counter that is behind its time, and raises its floor above it.
 package fencing

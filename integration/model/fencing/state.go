@@ -15,7 +15,7 @@ type State struct {
 	highest   uint8      // the highest token issued so far
 	violation violation
 
-	duplicates, restarts, lapses uint8 // the remaining fault budget
+	duplicates, restarts, lapses, forgets, admits uint8 // the remaining fault budget
 }
 
 // node holds a node's data, the messages in flight to it, and the replies that clients have
@@ -70,6 +70,8 @@ func (m *model) Initial() []State {
 		duplicates: m.Duplicates,
 		restarts:   m.Restarts,
 		lapses:     m.Lapses,
+		forgets:    m.Forgets,
+		admits:     m.Admits,
 	}}
 }
 
@@ -105,7 +107,7 @@ func (m *model) Settle(s *State) {
 	}
 	for i := range s.nodes {
 		n := &s.nodes[i]
-		if n.counter >= n.floor {
+		if n.counter >= n.floor && s.forgets == 0 {
 			n.floor = 0
 		}
 	}

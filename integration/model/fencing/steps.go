@@ -21,6 +21,8 @@ func (m *model) Next(s State, steps *search.Steps[State]) {
 	for i := range s.nodes {
 		m.restart(s, i, steps)
 		m.endQuarantine(s, i, steps)
+		m.forget(s, i, steps)
+		m.admit(s, i, steps)
 	}
 }
 
@@ -251,4 +253,37 @@ func (m *model) endQuarantine(s State, i int, steps *search.Steps[State]) {
 		n.floor = from
 	}
 	steps.Add(s, "node %d votes again", i+1)
+}
+
+// forget lets node i delete the counter of the free lock. The client that asks for it chooses the
+// new floor, so the step is possible at any time, and with any floor up to the node's time.
+func (m *model) forget(s State, i int, steps *search.Steps[State]) {
+	n := s.nodes[i]
+	if s.forgets == 0 || n.owner != 0 || n.counter == 0 {
+		return
+	}
+	if m.Rules.ForgetOnlyPast && n.counter >= s.now {
+		return
+	}
+	s.forgets--
+	s.nodes[i].counter = 0
+	if !m.Rules.ForgetRaises {
+		steps.Add(s, "node %d DELETES its counter %d", i+1, n.counter)
+		return
+	}
+	least := max(n.floor, n.counter+1)
+	for floor := least; floor <= max(least, s.now); floor++ {
+		s.nodes[i].floor = floor
+		steps.Add(s, "node %d DELETES its counter %d, floor %d", i+1, n.counter, floor)
+	}
+}
+
+// admit sets the floor of node i to its time, if that lowers the floor.
+func (m *model) admit(s State, i int, steps *search.Steps[State]) {
+	if s.admits == 0 || s.nodes[i].floor <= s.now {
+		return
+	}
+	s.admits--
+	s.nodes[i].floor = s.now
+	steps.Fault(s, "node %d is admitted, floor %d", i+1, s.now)
 }

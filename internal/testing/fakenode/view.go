@@ -74,6 +74,8 @@ func (v *view) mayWrite(grows bool) bool {
 		v.fail("READONLY You can't write against a read only replica.")
 	case v.full && grows:
 		v.fail("OOM command not allowed when used memory > 'maxmemory'.")
+	default:
+		v.full = false // Redis checks only a script's first write
 	}
 	return v.err == nil
 }

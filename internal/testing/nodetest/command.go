@@ -121,6 +121,18 @@ func Inspect(keys Keys) *redisnode.Command {
 	return Command(script.Inspect, keys.Lock, keys.Hash)
 }
 
+// Forget returns the command for forget.lua. All locks must have the same prefix.
+func Forget(floor uint64, locks ...Keys) *redisnode.Command {
+	words := []any{locks[0].Node}
+	for _, keys := range locks {
+		words = append(words, keys.Lock)
+	}
+	for _, keys := range locks {
+		words = append(words, keys.Hash)
+	}
+	return Command(script.Forget(len(locks)), append(words, floor)...)
+}
+
 // Claim returns the command for claim.lua. tick is the scheduled time, in ms.
 func Claim(f Acquire, tick int64) *redisnode.Command {
 	words := slices.Insert(f.words(), 3, any(f.Keys.Control))

@@ -27,8 +27,8 @@ func TestFullRedis(t *testing.T) {
 	})
 }
 
-// checkFull checks that a node at maxmemory extends and releases locks, and refuses commands that
-// need memory.
+// checkFull checks that a node at maxmemory extends and releases locks, deletes idle counters, and
+// refuses commands that need memory.
 func checkFull(t *testing.T, s Subject, fill func()) {
 	t.Helper()
 	f := newFixture(t, s)
@@ -36,6 +36,9 @@ func checkFull(t *testing.T, s Subject, fill func()) {
 	req := f.request("ql1:me/1")
 	f.acquire(req, script.Done)
 	f.put(pauseOf("job", 1))
+	idle := newFixture(t, s)
+	idle.setNode(identityA, -time.Hour, -time.Hour, time.Minute)
+	counter := idle.setCounter(-time.Minute)
 
 	fill()
 	f.wantError(PutControls(f.keys, pauseOf("job", 2)), "OOM")
@@ -64,4 +67,8 @@ func checkFull(t *testing.T, s Subject, fill func()) {
 	f.wantTTL(f.keys.Lock, time.Minute)
 	f.release(req.Token, script.Done)
 	f.wantHolder("")
+
+	idle.text(Forget(counter+1, idle.keys))
+	idle.wantCounter("")
+	idle.wantFloor(counter + 1)
 }

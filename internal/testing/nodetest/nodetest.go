@@ -54,6 +54,7 @@ func Run(t *testing.T, open func(t *testing.T) Subject) {
 	}{
 		{"acquire", acquireCases},
 		{"fencing", counterCases},
+		{"forget", forgetCases},
 		{"guard", guardCases},
 		{"admit", admitCases},
 		{"keep", keepCases},

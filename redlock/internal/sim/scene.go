@@ -81,6 +81,7 @@ func (cl *cluster) runScene() {
 	}
 	var checking sync.WaitGroup
 	checking.Go(cl.checkPeriodically)
+	checking.Go(cl.forgetCounters)
 	switch cl.Scene {
 	case HotName:
 		s.hotName()
