@@ -26,6 +26,23 @@ func adapters(t *testing.T) (dirs []string) {
 	return dirs
 }
 
+// The go command skips nested modules, so each of these files must name them.
+func TestTheChecksIncludeEachAdapterModule(t *testing.T) {
+	t.Parallel()
+	for _, file := range []string{".ci/check-cross", ".ci/check-vuln", ".ci/install", ".ci/test",
+		".github/dependabot.yml", ".github/workflows/ci.yml"} {
+		text, err := fs.ReadFile(repository, file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, dir := range adapters(t) {
+			if !strings.Contains(string(text), dir) {
+				t.Errorf("%s does not name the module %s", file, dir)
+			}
+		}
+	}
+}
+
 // A user can upgrade the root module and keep an older adapter. "go mod tidy" then fails if the
 // adapter, or even one of its tests, imports an internal package that has moved since.
 func TestAdapterModulesImportNoInternalPackageThatCanMove(t *testing.T) {
