@@ -1,0 +1,61 @@
+package promquorumlock_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// payHandler holds the code that docs/locks.md shows.
+func payHandler(
+	client *redlock.Client, pay func(context.Context, *redlock.Lock) error,
+) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		name := "order:" + r.PathValue("id")
+		err := client.Do(r.Context(), name, pay, redlock.WithMaxWait(2*time.Second))
+		switch {
+		case err == nil:
+		case errors.Is(err, redlock.ErrLost): // first, because it can match the next two as well
+			http.Error(w, "the payment may be incomplete", http.StatusInternalServerError)
+		case errors.Is(err, redlock.ErrHeld):
+			http.Error(w, "the order is busy", http.StatusConflict)
+		case errors.Is(err, redlock.ErrNoQuorum):
+			http.Error(w, "try again later", http.StatusServiceUnavailable)
+		default: // usually the error of pay
+			http.Error(w, "the payment failed", http.StatusInternalServerError)
+		}
+	})
+}
+
+func TestTheGuidesHandlerTellsItsErrorsApart(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		mux := http.NewServeMux()
+		mux.Handle("/{id}", payHandler(f.client(), func(ctx context.Context, _ *redlock.Lock) error {
+			select {
+			case <-time.After(time.Minute): // longer than the limit of the wait
+				return nil
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}))
+		want := func(path string, code int, body string) {
+			w := httptest.NewRecorder()
+			mux.ServeHTTP(w, httptest.NewRequest(http.MethodPost, path, nil))
+			if w.Code != code || w.Body.String() != body {
+				f.Errorf("%s: got %d %q, want %d %q", path, w.Code, w.Body, code, body)
+			}
+		}
+		_, err := f.client().Lock(f.Context(), "order:busy")
+		f.must(err)
+		want("/free", http.StatusOK, "")
+		want("/busy", http.StatusConflict, "the order is busy\n")
+		time.AfterFunc(time.Second, func() { stopMajority(f.nodes) })
+		want("/free", http.StatusInternalServerError, "the payment may be incomplete\n")
+		want("/other", http.StatusServiceUnavailable, "try again later\n")
+	})
+}
