@@ -42,6 +42,15 @@ func (m *merger) prunedSpans(listed []TickStatus, drop script.Control) []PrunedS
 	return byNode[len(byNode)/2]
 }
 
+// spansSince returns the start of a node's oldest span, in ms, if others may have been displaced
+// before it. Otherwise it returns 0.
+func spansSince(j *script.Job) int64 {
+	if len(j.Pruned) < script.MaxSpans {
+		return 0
+	}
+	return j.Pruned[0].First
+}
+
 // countAboutToPrune counts the nodes without spans that still have a missed, lost or failed tick
 // which the merged history no longer lists.
 func (m *merger) countAboutToPrune(listed []TickStatus) (nodes int) {

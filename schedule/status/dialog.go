@@ -106,17 +106,16 @@ func (v view) usualConfirmation(j *job, c command.Command) dialog {
 		d.Form.AsksReason = true
 	case command.Resume:
 		ask("Resume "+name+"?", "Resume it",
-			"The job runs again from its next tick. Paused ticks are not caught up, but you can rerun them.")
-		if j.IsPaused() {
-			d.Facts = []*message{{State: "paused", What: "It " + v.pausedSince(j), Why: j.pauseReason()}}
-		}
-		d.Facts = append(d.Facts, v.backlogFacts(j)...)
+			"The job runs again from its next tick.",
+			"Paused ticks are not caught up, but you can rerun them while the history has them.")
+		d.Facts = append(v.pauseFacts(j), v.backlogFacts(j)...)
 		if j.HasBacklog() != ledger.No {
 			d.Effects = append(d.Effects, "The waiting ticks start at once, unless you drop them first.")
 		}
 	case command.Drop:
 		ask("Drop the waiting ticks of "+name+"?", "Drop them",
-			"No replica catches them up. They are reported as missed, and you can still rerun them.",
+			"No replica catches them up. They are reported as missed, and you can still rerun them"+
+				" while the history has them.",
 			"A run in progress continues, and later ticks are not affected.")
 		d.Facts = v.backlogFacts(j)
 		if d.Facts == nil {
@@ -140,6 +139,21 @@ func (v view) usualConfirmation(j *job, c command.Command) dialog {
 			"A replica that still has the job keeps running it, and lists it again.")
 	}
 	return d
+}
+
+// pauseFacts describes the job's pause, if it has one, and says if that has outlasted the history.
+func (v view) pauseFacts(j *job) []*message {
+	if !j.IsPaused() {
+		return nil
+	}
+	facts := []*message{{State: "paused", What: "It " + v.pausedSince(j), Why: j.pauseReason()}}
+	paused := bulk.Selection{Status: ledger.StatusPaused, From: j.pauseStart(), To: v.now}
+	if since, ok := paused.Gap(j.JobHistory); ok && !j.ExactlyOnce {
+		facts = append(facts, &message{State: "unknown",
+			What: "Its history is complete only since " + v.formatTime(since),
+			Why:  "Earlier paused ticks cannot be rerun."})
+	}
+	return facts
 }
 
 // rerunConfirmation asks whether to rerun a tick, or says that it cannot be rerun.

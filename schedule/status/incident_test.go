@@ -242,3 +242,37 @@ func TestAnIncidentAcceptsTheSpellingsOfTheCommand(t *testing.T) {
 		}
 	})
 }
+
+func TestTheResumeDialogSaysWhichPausedTicksCanBeRerun(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		p := f.replica("web-1")
+		p.add("report", "@every 10s", takes(0, nil))
+		p.Start()
+		f.until("00:05:05")
+		send(f, p.controls(), "POST", "/?job=report", "do=pause").is(303)
+		f.until("00:06:05")
+		get(f, p.controls(), "/?job=report&do=resume").says("while the history has them").
+			lacks("cannot be rerun")
+		f.until("00:15:05")
+		get(f, p.controls(), "/?job=report&do=resume").
+			says("complete only since 00:1", "Earlier paused ticks cannot be rerun")
+	})
+}
+
+func TestAnIncidentSaysIfLaterFailuresHaveDisplacedItsCount(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		p := f.replica("web-1")
+		p.add("report", "*/5 * * * *", func(_ context.Context, t schedule.Tick) error {
+			if t.At.Minute()%15 == 0 {
+				return errors.New("no route")
+			}
+			return nil
+		}, schedule.WithHistory(8))
+		p.Start()
+		f.until("04:00:05")
+		const ticks = "/?ticks=failed&from=2000-01-01T00:10:00Z&to=2000-01-01T00:20:00Z"
+		for _, address := range []string{ticks, ticks + "&do=rerun"} {
+			get(f, p.controls(), address).says("The history of report is complete only since 01:")
+		}
+	})
+}
