@@ -59,9 +59,12 @@ func parseAddr(addr string) (*redis.Options, string, error) {
 	}
 	parts := splitAddr(addr)
 	options, problem := parts.parse(addr)
-	switch {
-	case problem == "":
+	if problem == "" {
 		return options, safetext.Text(parts.validName(addr)), nil
+	}
+	switch around := textAround(addr); {
+	case around != "":
+		problem = around
 	case hasListBracket(addr):
 		problem = problemBrackets
 	case strings.ContainsAny(addr, wideSeparators) && wideList.MatchString(addr):

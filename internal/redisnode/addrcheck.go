@@ -31,7 +31,7 @@ func (p *addrParts) parse(addr string) (options *redis.Options, problem string) 
 		return nil, "a connection string is not supported; write redis://:password@host:6379"
 	case p.userWithoutScheme && strings.Contains(p.userinfo, "://"):
 		before, _, _ := strings.Cut(p.userinfo, "://")
-		return nil, cmp.Or(characterProblem(before), "it has text before the URL; remove that")
+		return nil, cmp.Or(characterProblem(before), problemTextBefore)
 	case p.userWithoutScheme:
 		return nil, "credentials must follow redis://, as in redis://user:password@host:6379"
 	case credentialsInPath.MatchString(addr):
@@ -74,6 +74,7 @@ func (p *addrParts) hasIgnoredText(addr string) bool {
 const (
 	problemKubernetes  = "it contains tcp://, like the variables that Kubernetes sets; use host:port"
 	problemList        = "it is a list; pass each address separately"
+	problemTextBefore  = "it has text before the URL; remove that"
 	problemSocket      = "write a Unix socket as unix:///path"
 	problemIPv6        = "an IPv6 address needs brackets, as in [::1]:6379"
 	problemVariable    = "it contains an unexpanded variable"

@@ -1,0 +1,67 @@
+package redisnode
+
+import (
+	"regexp"
+	"strings"
+)
+
+// maxPasted is the length of the longest text that textAround examines.
+const maxPasted = 4 << 10
+
+var (
+	// clientCommand matches the command that a provider's console offers to copy.
+	clientCommand = regexp.MustCompile(`^(\S+\s+)?(\S*/)?(redis|valkey)-cli\s`)
+	// commentStart matches the sign of a comment, in the usual files of settings.
+	commentStart = regexp.MustCompile(`(^|\s+)(#|//\s)`)
+	// label matches a variable's name, a key or an item of YAML, or a flag.
+	label = regexp.MustCompile(`^((export\s+)?[\w.-]+\s*=\s*|[\w.-]+:\s+|-[\w-]*\s+)`)
+	// remark matches words after an address that can be neither credentials, a port nor a setting.
+	remark = regexp.MustCompile(`\s[^:@=]*$`)
+)
+
+// textAround describes text that was copied together with an address, or returns "". addr must be
+// invalid. Where that text could also be part of a password, the rest must be a valid address.
+func textAround(addr string) string {
+	if len(addr) > maxPasted {
+		return ""
+	}
+	if clientCommand.MatchString(addr) {
+		return "it is a redis-cli command; pass only the URL, as in redis://user:password@host:6379"
+	}
+	if hasComment(addr) {
+		return "it has a comment; remove the # or //, and the comment's text"
+	}
+	if rest := strings.Trim(addr, separators+`"' `); isValid(rest) {
+		return characterProblem(strings.Replace(addr, rest, "", 1))
+	}
+	if rest := label.ReplaceAllString(addr, ""); isValid(rest) {
+		if strings.Contains(rest, "://") {
+			return problemTextBefore
+		}
+		return "it has text before the host; remove that"
+	}
+	if isValid(remark.ReplaceAllString(addr, "")) {
+		return "it has text after the address; remove that, or pass each address separately"
+	}
+	return ""
+}
+
+// hasComment reports whether an address is commented out, or a comment follows it.
+func hasComment(addr string) bool {
+	at := commentStart.FindStringIndex(addr)
+	if at == nil {
+		return false
+	}
+	before, after := addr[:at[0]], addr[at[1]:]
+	if before == "" {
+		return isValid(after)
+	}
+	return isValid(before) || !strings.Contains(after, "@")
+}
+
+func isValid(addr string) bool {
+	addr = normalize(addr)
+	parts := splitAddr(addr)
+	_, problem := parts.parse(addr)
+	return problem == ""
+}
