@@ -26,10 +26,12 @@ func (cfg *Config) checkNodes(reject func(string, ...any)) {
 		reject("Addrs and Clients: both are set; use one of them")
 	case len(cfg.Addrs) > 0 && len(cfg.Clusters) > 0:
 		reject("Addrs and Clusters: both are set; use one of them")
+	case n > vote.MaxNodes && len(cfg.Addrs) > 0:
+		reject("Addrs: %d nodes, at most %d", n, vote.MaxNodes)
 	case n > vote.MaxNodes && len(cfg.Clusters) > 0:
 		reject("Clients and Clusters: %d nodes, at most %d", n, vote.MaxNodes)
 	case n > vote.MaxNodes:
-		reject("Addrs or Clients: %d nodes, at most %d", n, vote.MaxNodes)
+		reject("Clients: %d nodes, at most %d", n, vote.MaxNodes)
 	}
 	for i, addr := range cfg.Addrs[:min(len(cfg.Addrs), vote.MaxNodes+1)] {
 		if err := redisnode.CheckAddr(addr); err != nil {

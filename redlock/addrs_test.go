@@ -28,7 +28,8 @@ func TestThousandsOfAddressesAreRefusedAtOnce(t *testing.T) {
 		huge = append(huge, strings.Repeat("redis", 1<<18))
 	}
 	for wantMsg, addrs := range map[string][]string{
-		"10000 nodes, at most 64": different, "Addrs[0] and Addrs[64]": same, "Addrs[9]: bad": huge,
+		"Addrs: 10000 nodes, at most 64": different, "Addrs[0] and Addrs[64]": same,
+		"Addrs[9]: bad": huge,
 	} {
 		_, err := newClient(t, redlock.Config{Addrs: addrs})
 		wantErr(t, err, redlock.ErrInvalid)

@@ -65,7 +65,7 @@ func (cfg *Config) checkJoining(reject func(string, ...any)) (joining vote.Set) 
 		switch found := nodesNamed(nodes, entry); {
 		case found == 0:
 			reject("Joining[%d]: %s is not one of the nodes %q; a joining node must also be in"+
-				" Redis, Addrs, Clients or Clusters", i, shown, namesIn(nodes, ^vote.Set(0)))
+				" Addrs or Redis", i, shown, namesIn(nodes, ^vote.Set(0)))
 		case found.Len() > 1:
 			reject("Joining[%d]: %s is the address of several nodes; use one of the names %q",
 				i, shown, namesIn(nodes, found))

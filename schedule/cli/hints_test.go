@@ -47,6 +47,11 @@ func TestARecentRestartOfMostNodesIsAReasonForMissingJobs(t *testing.T) {
 	if got := dataLossHint([]redlock.NodeStatus{young, old, {}}, now.Add(-ledger.JobTTL)); got != "" {
 		t.Errorf("one of three: got %q", got)
 	}
+	older := redlock.NodeStatus{VotesFrom: now.Add(-time.Hour)}
+	got = dataLossHint([]redlock.NodeStatus{older, young, older}, now.Add(-ledger.JobTTL))
+	if !strings.Contains(got, "11:00:00") {
+		t.Errorf("one restart on new nodes: got %q, want the time of the other two", got)
+	}
 }
 
 func TestTheNameOfAJobPointsToItsRun(t *testing.T) {

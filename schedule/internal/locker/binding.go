@@ -70,7 +70,7 @@ func (b *binding) bind(s gocron.Scheduler, jobs []gocron.Job) (long []string, er
 	var errs []error
 	for name, j := range b.jobs {
 		if j.err != nil {
-			errs = append(errs, fmt.Errorf("job %q: %w", name, j.err))
+			errs = append(errs, fmt.Errorf("job %s: %w", validate.QuotedName(name), j.err))
 		}
 	}
 	if len(errs) > 0 {

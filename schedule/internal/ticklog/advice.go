@@ -30,7 +30,7 @@ func NewAdviser(logger *slog.Logger) *Adviser {
 
 // Warn logs a message about a job, unless it has done so before.
 func (a *Adviser) Warn(message, job, advice string) {
-	if a.isNew(message, job) {
+	if a.isNew(message, shownName(job)) {
 		a.logger.Warn(message, jobAttr(job), "advice", advice)
 	}
 }
