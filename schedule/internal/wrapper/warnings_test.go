@@ -1,11 +1,16 @@
 package wrapper_test
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/internal/lockertest"
 )
 
@@ -32,5 +37,84 @@ func TestOnlyASchedulerThatOutlivesItsClientWarns(t *testing.T) {
 		f.UntilMinute(4)
 		stays.wantOnly("WARN", "the client is closed")
 		exits.wantNoWarning()
+	})
+}
+
+const contextEnded = "the job's context has ended"
+
+func TestAJobWhoseContextEndsWithoutShutdownWarnsOnce(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		ctx, cancel := context.WithTimeout(context.Background(), 90*time.Second)
+		defer cancel()
+		recurring, reminder, lateStart := f.program("a"), f.program("b"), f.program("c")
+		global := f.program("d", gocron.WithGlobalJobOptions(gocron.WithContext(ctx)))
+		recurring.add(lockertest.EveryHour(), 0, gocron.WithContext(ctx))
+		global.add(lockertest.EveryHour(), 0)
+		reminder.Job("reminder", f.oneTimeAt(time.Hour), time.Second, 0, gocron.WithContext(ctx))
+		f.Must(lateStart.StopJobs())
+		lateStart.add(lockertest.EveryHour(), 0, gocron.WithContext(canceled()))
+		f.UntilMinute(5)
+		lateStart.wantNoWarning()
+		lateStart.Start()
+		f.UntilMinute(15)
+		for _, p := range []*program{recurring, global, reminder, lateStart} {
+			p.wantOnly("WARN", contextEnded)
+		}
+	})
+}
+
+func TestAContextThatEndsInAnExitOrAReloadIsNoWarning(t *testing.T) {
+	for name, then := range map[string]func(*program, gocron.Job){
+		"Shutdown":  func(p *program, _ gocron.Job) { p.Stop() },
+		"StopJobs":  func(p *program, _ gocron.Job) { p.Fleet.Must(p.StopJobs()) },
+		"RemoveJob": func(p *program, j gocron.Job) { p.Fleet.Must(p.RemoveJob(j.ID())) },
+		"NewJob":    func(p *program, _ gocron.Job) { p.add(lockertest.EveryHour(), 0) },
+		"Update": func(p *program, j gocron.Job) {
+			_, err := p.Update(j.ID(), lockertest.EveryHour(), emptyTask(), gocron.WithName("job"))
+			p.Fleet.Must(err)
+		},
+		"NewScheduler": func(p *program, _ gocron.Job) {
+			s, err := p.Locker.NewScheduler(gocron.WithLocation(time.UTC))
+			p.Fleet.Must(err)
+			p.Fleet.Cleanup(func() { _ = s.Shutdown() })
+			_, err = s.NewJob(lockertest.EveryHour(), emptyTask(), gocron.WithName("job"))
+			p.Fleet.Must(err)
+			s.Start()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+				defer cancel()
+				p := f.program("a")
+				job := p.add(lockertest.EveryHour(), 0, gocron.WithContext(ctx))
+				p.Job("done", f.oneTimeAt(59*time.Second), time.Second, 0, gocron.WithContext(ctx))
+				f.UntilMinute(3)
+				then(p, job)
+				f.UntilMinute(10)
+				if strings.Contains(p.log.String(), contextEnded) {
+					t.Errorf("got the log\n%s\nwant no warning of the context", p.log)
+				}
+			})
+		})
+	}
+}
+
+func TestAHugeNameIsShortenedInErrorsAndInTheLog(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p, name := f.program("a"), strings.Repeat("x", 1<<20)
+		_, refused := p.NewJob(lockertest.EveryHour(), emptyTask(), gocron.WithName(name))
+		_, notLocked := p.Locker.Lock(f.Context(), name)
+		_, notRead := schedule.ReadHistory(f.Context(), p.Client, name)
+		plain := f.Replica("b")
+		defer plain.Stop()
+		plain.Job(name, gocron.DurationRandomJob(time.Minute, time.Hour), time.Second, 0)
+		notBound := plain.Locker.Bind(plain.Scheduler)
+		p.wantWarning("job refused")
+		for i, text := range []any{refused, notLocked, notRead, notBound, p.log} {
+			if got := fmt.Sprint(text); len(got) > 4096 || !strings.Contains(got, "1048576 bytes") {
+				t.Errorf("text %d has %d bytes, want a short one with the length: %.300s", i, len(got), got)
+			}
+		}
 	})
 }

@@ -1,0 +1,64 @@
+package wrapper
+
+import (
+	"context"
+	"time"
+)
+
+// gocron never fires a job again once the context of WithContext has ended, and says nothing. A
+// program ends that context just before Shutdown. But it may also have passed one that ends early,
+// such as that of a framework's start hook.
+
+// maxExitTime is how long a program may take from the end of a job's context to Shutdown or to a
+// reload, without a warning. It may drain its requests in between.
+const maxExitTime = 3 * time.Minute
+
+// watchContext waits for the end of the context of WithContext, until unwatchContext.
+func (j *lockedJob) watchContext() {
+	if j.Context == nil || j.Local {
+		return
+	}
+	j.unwatchContext = context.AfterFunc(j.Context, func() {
+		j.warnIfContextEnded()
+		j.removeIfFinished()
+	})
+}
+
+// warnIfContextEnded warns if the job has ticks left that it cannot run, and if the program still
+// seems to rely on them after maxExitTime.
+func (j *lockedJob) warnIfContextEnded() {
+	if !j.hasTicks() || j.contextErr() == nil || j.isPastItsEnd() {
+		return
+	}
+	time.AfterFunc(maxExitTime, func() {
+		removedByProgram := j.removed.Load() && !j.isOneTime() // see removeIfFinished
+		if j.scheduler.isActive() && !removedByProgram && !j.hasSuccessor() {
+			j.warn("schedule: the job's context has ended, so this replica no longer runs the job",
+				"give gocron.WithContext a context that lasts until Shutdown, and not that of a start"+
+					" hook or a request; to stop a job on purpose, call RemoveJob")
+		}
+	})
+}
+
+// isPastItsEnd reports whether the job's stop time has passed, or its last time if it has one.
+func (j *lockedJob) isPastItsEnd() bool {
+	now := j.localNow()
+	if times, ok := j.oneTimes(); ok && !times[len(times)-1].After(now) {
+		return true
+	}
+	return !j.Stop.IsZero() && !j.Stop.After(now)
+}
+
+// hasSuccessor reports whether a newer job in a started scheduler has the name or the ID of j.
+func (j *lockedJob) hasSuccessor() bool {
+	for _, s := range j.scheduler.group.all() { // newest first
+		isOther := func(other *lockedJob) bool { return other != nil && other != j }
+		if s.isActive() && (isOther(s.table.byKey(j.key())) || isOther(s.table.byID(j.ID))) {
+			return true
+		}
+		if s == j.scheduler {
+			break
+		}
+	}
+	return false
+}
