@@ -50,6 +50,9 @@ func serviceCases() []costCase {
 		{"service, gocron-redis-lock", startPeerService},
 		{"service, NewScheduler", service{history: fullHistory}.start},
 		{"service, with scrapes", service{history: fullHistory, scrapes: true}.start},
+		{"service, with scrapes and WithLockerHistory(100)",
+			service{history: fullRepeatHistory, scrapes: true,
+				options: []schedule.LockerOption{schedule.WithLockerHistory(100)}}.start},
 		{"service, with scrapes and RepeatUnfinished",
 			service{history: fullRepeatHistory, scrapes: true, repeats: true}.start},
 	}
@@ -98,6 +101,7 @@ func startPeerService(_ context.Context, addr string, atEnd func(func())) error 
 type service struct {
 	history          int // the runs of each job before the measurement
 	scrapes, repeats bool
+	options          []schedule.LockerOption
 }
 
 // start starts the replicas. Each adds its share of the histories.
@@ -110,7 +114,7 @@ func (v service) start(ctx context.Context, addr string, atEnd func(func())) err
 			return err
 		}
 		atEnd(func() { _ = client.Close() })
-		locker, err := schedule.NewLocker(client)
+		locker, err := schedule.NewLocker(client, v.options...)
 		if err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/backend"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
@@ -37,6 +38,7 @@ const rebindAdvice = "create each scheduler with Locker.NewScheduler, or call Ne
 type binding struct {
 	access     backend.Access
 	grace      time.Duration
+	history    int
 	newClaimer func(job string) *claim.Claimer
 
 	mu        sync.Mutex       // guards the fields below
@@ -102,6 +104,7 @@ func (b *binding) load(jobs []gocron.Job) (long []string) {
 			j.Key = Key{Name: name}
 			j.policy.Grace = b.grace
 			j.policy.CronZone = b.cronZone
+			j.history = b.history
 			j.claimer = b.newClaimer(name)
 			j.cached = new(cachedTimes)
 		}
@@ -111,7 +114,8 @@ func (b *binding) load(jobs []gocron.Job) (long []string) {
 		j.policy.Interval, j.err = IntervalOf(j.schedule)
 		b.jobs[name] = j
 		if j.policy.Interval >= LongInterval && previous < LongInterval {
-			long = append(long, fmt.Sprintf("%s every %v", safetext.Text(name), j.policy.Interval))
+			shown := safetext.Text(safetext.Shorten(name, redlock.MaxNameLen))
+			long = append(long, fmt.Sprintf("%s every %v", shown, j.policy.Interval))
 		}
 	}
 	return long

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/schedule/internal/backend"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/runs"
 )
@@ -12,6 +13,7 @@ import (
 type Config struct {
 	Access   backend.Access
 	Grace    time.Duration // 0 selects the default
+	History  int           // how many ticks of a job the nodes keep at least
 	Observer runs.Observer
 
 	NodeClock *gocronx.Clock
@@ -21,7 +23,7 @@ type Config struct {
 
 // NewConfig returns the Config for a client and the options of a Locker.
 func NewConfig(access backend.Access, grace time.Duration, observer runs.Observer) *Config {
-	return &Config{Access: access, Grace: grace, Observer: observer,
+	return &Config{Access: access, Grace: grace, History: claim.DefaultHistory, Observer: observer,
 		NodeClock: gocronx.NewClock(access), Running: new(runs.Running), keeper: runs.NewKeeper(access)}
 }
 

@@ -29,7 +29,8 @@ func New(config *Config, spacing time.Duration) *Locker {
 	claims := newClaims(config, ticklog.NewForLocker(config.Access.Logger))
 	return &Locker{claims: claims,
 		unbound: unboundLocker{access: config.Access, now: config.Now, spacing: spacing},
-		binding: binding{access: config.Access, grace: config.Grace, newClaimer: claims.newClaimer}}
+		binding: binding{access: config.Access, grace: config.Grace, history: config.History,
+			newClaimer: claims.newClaimer}}
 }
 
 // Bind lets the Locker find the scheduled time of each tick in s.
