@@ -41,7 +41,7 @@ func TestRivalLeavesTheClaimLockToTheOwnerOfHalfACommit(t *testing.T) {
 				fail(n.nodes[1])
 				before := n.nodes[0].Count("claim")
 				rival.mustLose(n.T, tick, undecided)
-				const want = 6 // two find the record, three follow 1, 2 and 4 s, and one is the last try
+				const want = 5 // two find the record, two follow after 1 and 2 s, and one is the last try
 				if got := n.nodes[0].Count("claim") - before; got > want {
 					n.Errorf("got %d claims, want at most %d", got, want)
 				}
@@ -203,7 +203,7 @@ func TestRivalTriesOnceMoreBeforeGraceEnds(t *testing.T) {
 				n.commitHalf(owner, tick).Free()
 				stopNode(n.nodes[1])
 				rival.mustLose(n.T, tick, undecided)
-				if left, want := tick.TimeLeft(time.Now()), 50*ms+5*trip; left <= 0 || left > want {
+				if left, want := tick.TimeLeft(time.Now()), 50*ms+6*trip; left <= 0 || left > want {
 					n.Errorf("the last try ended %v before Grace did, want 0 to %v", left, want)
 				}
 			})
