@@ -76,6 +76,9 @@ func leave(ctx context.Context, addrs []string) (*Record, error) {
 		return nil, err
 	}
 	r := &Record{Tokens: map[string]uint64{}}
+	if err := leaveDeletedCounter(ctx, client, r); err != nil {
+		return nil, err
+	}
 	if err := leaveGocronRuns(ctx, client, r); err != nil {
 		return nil, err
 	}
@@ -211,4 +214,24 @@ func leaveLocks(ctx context.Context, client *redlock.Client, r *Record) error {
 	var err error
 	r.Handle, err = locks["handed over"].Detach()
 	return err
+}
+
+// leaveDeletedCounter uses a name, and waits until no node has its fencing counter.
+func leaveDeletedCounter(ctx context.Context, client *redlock.Client, r *Record) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	err := client.Do(ctx, "idle", func(_ context.Context, lock *redlock.Lock) error {
+		r.Tokens["idle"] = lock.Token()
+		return nil
+	}, redlock.WithMaxWait(30*time.Second))
+	if err != nil {
+		return err
+	}
+	return retry(ctx, func() error {
+		status, err := client.Inspect(ctx, "idle")
+		if err == nil && status.Token != 0 {
+			return errors.New("the counter of an idle name was not deleted")
+		}
+		return err
+	})
 }

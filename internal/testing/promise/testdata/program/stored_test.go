@@ -57,7 +57,7 @@ func TestStoredDataIsGoneOnWith(t *testing.T) {
 	s.wantReadable(ctx, t, client)
 	elector := s.wantLeader(ctx, t, client)
 	s.wantResumed(ctx, t, client)
-	for _, name := range []string{"freed", "handed over", "held"} {
+	for _, name := range []string{"idle", "freed", "handed over", "held"} {
 		lock, err := client.Lock(ctx, name)
 		if err != nil {
 			t.Fatal(err)
