@@ -60,9 +60,7 @@ func (t *Telemetry) Locks() *redlock.Observer {
 			m.wait.Record(ctx, e.Took.Seconds(), kind)
 			m.held.Add(ctx, 1, kind)
 		},
-		Failed: func(e redlock.Event) {
-			m.failed.Record(ctx, e.Took.Seconds(), outcome(e.Err, lockKind(e.Name)))
-		},
+		Failed: m.countFailure,
 		Ended: func(e redlock.Event) {
 			kind := metric.WithAttributes(lockKind(e.Name))
 			m.held.Add(ctx, -1, kind)
@@ -76,4 +74,16 @@ func (t *Telemetry) Locks() *redlock.Observer {
 			m.lost.Add(ctx, 1, metric.WithAttributes(lockKind(e.Name)))
 		},
 	}
+}
+
+// countFailure measures a call that ended without its lock, unless the call was invalid.
+func (m lockMetrics) countFailure(e redlock.Event) {
+	err := e.Err
+	switch {
+	case errors.Is(err, redlock.ErrInvalid):
+		return
+	case errors.Is(err, context.Canceled): // it can match ErrNoQuorum although the nodes are healthy
+		err = context.Canceled
+	}
+	m.failed.Record(context.Background(), e.Took.Seconds(), outcome(err, lockKind(e.Name)))
 }

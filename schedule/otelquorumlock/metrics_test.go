@@ -1,6 +1,7 @@
 package otelquorumlock_test
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -48,6 +49,34 @@ func TestLostLocksAreCountedFromZero(t *testing.T) {
 		f.advance(time.Minute)
 		f.want(series{"lock.lost{lock.kind=user}": 1, "lock.lost{lock.kind=run}": 0,
 			"lock.hold.duration.count{error.type=lost,lock.kind=user}": 1})
+	})
+}
+
+// A request is often canceled because its user has left. That says nothing about the nodes.
+func TestACanceledCallIsNoOutage(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(f *fixture) {
+		client := f.client()
+		f.advance(time.Second)
+		for _, node := range f.nodes.Nodes() {
+			node.Delay(10 * time.Millisecond)
+		}
+		ctx, cancel := context.WithCancel(f.Context())
+		time.AfterFunc(time.Millisecond, cancel)
+		if _, err := client.Lock(ctx, "order"); !errors.Is(err, context.Canceled) {
+			f.Fatalf("got %v, want context.Canceled", err)
+		}
+		f.want(series{"lock.failed.duration.count{error.type=canceled,lock.kind=user}": 1})
+	})
+}
+
+func TestAnInvalidCallIsNotMeasured(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(f *fixture) {
+		if _, err := f.client().Lock(f.Context(), ""); !errors.Is(err, redlock.ErrInvalid) {
+			f.Fatalf("got %v, want ErrInvalid", err)
+		}
+		f.wantNo("lock.failed")
 	})
 }
 
