@@ -25,14 +25,19 @@ func (o *lockOptions) waitLimit(began time.Time) waitLimit {
 	return waitLimit{began.Add(o.maxWait)}
 }
 
-// forRequests returns the limit for the requests about a name whose wait begins now. It is at most
-// minAskTime after l, however many names a call has.
-func (l waitLimit) forRequests() waitLimit {
-	if l.at.IsZero() {
-		return l
+// applyToName returns the contexts for a name whose wait begins now. waiting ends at the limit.
+// asking is for the requests, and ends at most minAskTime later, however many names a call has.
+func (l waitLimit) applyToName(ctx context.Context) (waiting, asking context.Context, stop func()) {
+	waiting, stopWaiting := l.apply(ctx)
+	if l.at.IsZero() || time.Until(l.at) >= minAskTime {
+		return waiting, waiting, stopWaiting
 	}
 	left := max(time.Until(l.at), 0)
-	return waitLimit{l.at.Add(max(minAskTime-left, 0))}
+	asking, stopAsking := waitLimit{l.at.Add(minAskTime - left)}.apply(ctx)
+	return waiting, asking, func() {
+		stopAsking()
+		stopWaiting()
+	}
 }
 
 // apply returns a context that also ends at the limit.
