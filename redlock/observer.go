@@ -28,7 +28,7 @@ type Observer struct {
 
 	// Failed is called once for each call that ends without its lock, such as TryLock, Lock, Do or
 	// Resume. Err is the error that the call returns, which may be ErrInvalid or ErrClosed. A call
-	// with several names fails once, and Name is the one that it did not get.
+	// with several names fails once, and Name is the one that Err is about.
 	Failed func(Event)
 
 	// Ended is called once for each call of Gained, so their difference is the number of held

@@ -64,8 +64,8 @@ func (m lockMetrics) all() []prometheus.Collector {
 // neither the run locks of jobs nor the lease of an Elector. A lock's name is never a label.
 //
 // A wait that reaches its deadline has the outcome held or no_quorum, whichever kept it waiting. It
-// is canceled if its context was canceled, or the client was closed. An invalid call is not
-// counted. A lock counts as held until Detach, and not again after Resume.
+// is canceled if its context was canceled, the client was closed, or DoAll lost an earlier lock. An
+// invalid call is not counted. A lock counts as held until Detach, and not again after Resume.
 func (c *Collector) Locks() *redlock.Observer {
 	return &redlock.Observer{
 		Gained: forUserLocks(c.locks.countGain),
@@ -114,5 +114,5 @@ func outcomeOf(err error) string {
 	case errors.Is(err, redlock.ErrNoQuorum):
 		return noQuorum
 	}
-	return canceled // the deadline had passed before any node was asked
+	return canceled // the deadline had passed before the call, or DoAll or Resume met a lost lock
 }
