@@ -1,8 +1,6 @@
 // Package cli is the body of the quorumlock command. It exports only [Main].
 //
-// To use the command, install it from the path below, whose documentation describes it:
-//
-//	go install github.com/quorumlock/quorumlock/redlock/cmd/quorumlock@latest
+// The documentation of redlock/cmd/quorumlock describes the command, and how to install it.
 //
 // The body is in this directory because it needs the scheduler's internal packages.
 package cli

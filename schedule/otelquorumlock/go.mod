@@ -7,7 +7,7 @@ replace github.com/quorumlock/quorumlock => ../..
 
 require (
 	github.com/go-co-op/gocron/v2 v2.23.2
-	github.com/quorumlock/quorumlock v0.0.0-20261230000440-9145f68f84e9
+	github.com/quorumlock/quorumlock v0.0.0-20270103141800-60cc0e018598
 	go.opentelemetry.io/otel v1.44.0
 	go.opentelemetry.io/otel/metric v1.44.0
 	go.opentelemetry.io/otel/sdk v1.44.0
