@@ -115,7 +115,8 @@ func Strongest(seen []Inspection) (holder string, nodes int, left time.Duration)
 
 // TokenOf returns the fencing token of a holder, judging by the counters of the nodes with its key.
 // A node that got the key later, as by a repair, can have a larger counter from its floor. So the
-// most common counter counts, and of equally common ones the smallest.
+// most common counter counts, and of equally common ones the smallest. That can be wrong if no
+// majority of all nodes shows it: a node that missed the previous holder can have a smaller one.
 func TokenOf(seen []Inspection, holder string) (token uint64) {
 	nodes := make(map[uint64]int, len(seen)) // by counter
 	for _, s := range seen {
