@@ -42,13 +42,14 @@ func (m *merger) prunedSpans(listed []TickStatus, drop script.Control) []PrunedS
 	return byNode[len(byNode)/2]
 }
 
-// spansSince returns the start of a node's oldest span, in ms, if others may have been displaced
-// before it. Otherwise it returns 0.
+// spansSince returns the earliest end of a node's spans, in ms, if others may have been displaced.
+// Those ended earlier still. Otherwise it returns 0.
 func spansSince(j *script.Job) int64 {
 	if len(j.Pruned) < script.MaxSpans {
 		return 0
 	}
-	return j.Pruned[0].First
+	byEnd := func(a, b script.PrunedSpan) int { return cmp.Compare(a.Last, b.Last) }
+	return slices.MinFunc(j.Pruned, byEnd).Last
 }
 
 // countAboutToPrune counts the nodes without spans that still have a missed, lost or failed tick

@@ -23,7 +23,7 @@ var (
 		shape{keys: 1, args: 2, ownKeys: 1, ownArgs: 2})
 )
 
-// MaxSpans is how many spans a node keeps of a job. A further span displaces the oldest.
+// MaxSpans is how many spans a node keeps of a job. One more displaces the one that ended first.
 const MaxSpans = 8
 
 // A PrunedSpan counts ticks that did not succeed and have no record; see pruned.lua.

@@ -28,6 +28,7 @@ end
 
 -- addSpan joins new to a span with the same cause, if at most spanGap or the job's interval lies
 -- between them. Errors that differ in each run share a span, so that they push out no others.
+-- A span too many displaces the one that ended first, so all ticks after the earliest end count.
 local function addSpan(spans, new, interval)
   local gap, near = math.max(interval, spanGap), 0
   for _, s in ipairs(spans) do
@@ -41,7 +42,12 @@ local function addSpan(spans, new, interval)
   end
   if near >= 3 then new.cause = '' end
   spans[#spans + 1] = new
-  if #spans > maxSpans then table.remove(spans, 1) end
+  if #spans <= maxSpans then return end
+  local oldest = 1
+  for i, s in ipairs(spans) do
+    if s.last < spans[oldest].last then oldest = i end
+  end
+  table.remove(spans, oldest)
 end
 
 -- failureOf returns a span of one tick, or nil if the tick does not count. stored holds its record
