@@ -148,7 +148,7 @@ func (v view) pauseFacts(j *job) []*message {
 	}
 	facts := []*message{{State: "paused", What: "It " + v.pausedSince(j), Why: j.pauseReason()}}
 	paused := bulk.Selection{Status: ledger.StatusPaused, From: j.pauseStart(), To: v.now}
-	if since, ok := paused.Gap(j.JobHistory); ok && !j.ExactlyOnce {
+	if since, ok := paused.Gap(j.JobHistory); ok {
 		facts = append(facts, &message{State: "unknown",
 			What: "Its history is complete only since " + v.formatTime(since),
 			Why:  "Earlier paused ticks cannot be rerun."})
