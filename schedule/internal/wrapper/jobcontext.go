@@ -2,7 +2,10 @@ package wrapper
 
 import (
 	"context"
+	"slices"
 	"time"
+
+	"github.com/google/uuid"
 )
 
 // gocron never fires a job again once the context of WithContext has ended, and says nothing. A
@@ -30,9 +33,11 @@ func (j *lockedJob) warnIfContextEnded() {
 	if !j.hasTicks() || j.contextErr() == nil || j.isPastItsEnd() {
 		return
 	}
+	release := j.scheduler.table.keepEnded(j)
 	time.AfterFunc(maxExitTime, func() {
-		removedByProgram := j.removed.Load() && !j.isOneTime() // see removeIfFinished
-		if j.scheduler.isActive() && !removedByProgram && !j.hasSuccessor() {
+		release()
+		gone := j.removed.Load() && !j.isOneTime() // see removeIfFinished
+		if j.scheduler.isActive() && !gone && !j.dismissed.Load() && !j.hasSuccessor() {
 			j.warn("schedule: the job's context has ended, so this replica no longer runs the job",
 				"give gocron.WithContext a context that lasts until Shutdown, and not that of a start"+
 					" hook or a request; to stop a job on purpose, call RemoveJob")
@@ -61,4 +66,44 @@ func (j *lockedJob) hasSuccessor() bool {
 		}
 	}
 	return false
+}
+
+// keepEnded lets dismiss find a job whose context has ended, until release. The scheduler removes
+// such a OneTimeJob at once, so gocron does not report the program's own removal.
+func (t *lockedTable) keepEnded(j *lockedJob) (release func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.ended[j.ID] = j
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if t.ended[j.ID] == j {
+			delete(t.ended, j.ID)
+		}
+	}
+}
+
+// dismiss records that the program has asked to remove the job with the given ID.
+func (t *lockedTable) dismiss(id uuid.UUID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, j := range []*lockedJob{t.jobs[id], t.ended[id]} {
+		if j != nil {
+			j.dismissed.Store(true)
+		}
+	}
+}
+
+// dismissByTags is like dismiss, for the jobs that have any of the tags.
+func (t *lockedTable) dismissByTags(tags []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	isGiven := func(tag string) bool { return slices.Contains(tags, tag) }
+	for _, jobs := range []map[uuid.UUID]*lockedJob{t.jobs, t.ended} {
+		for _, j := range jobs {
+			if slices.ContainsFunc(j.bound.Handle.Tags(), isGiven) {
+				j.dismissed.Store(true)
+			}
+		}
+	}
 }

@@ -206,12 +206,24 @@ func (s *lockedScheduler) checkRoom(j *lockedJob, replaced uuid.UUID) error {
 // a moment before they take effect. One goroutine serves all calls, so any question will do.
 func (s *lockedScheduler) awaitGocron() { _ = s.RemoveJob(uuid.Nil) }
 
+// RemoveJob implements gocron.Scheduler.
+func (s *lockedScheduler) RemoveJob(id uuid.UUID) error {
+	s.table.dismiss(id)
+	return s.Scheduler.RemoveJob(id)
+}
+
+// RemoveByTags implements gocron.Scheduler.
+func (s *lockedScheduler) RemoveByTags(tags ...string) {
+	s.table.dismissByTags(tags)
+	s.Scheduler.RemoveByTags(tags...)
+}
+
 // removeFinished removes j, unless another job has replaced it.
 func (s *lockedScheduler) removeFinished(j *lockedJob) {
 	s.editing.Acquire()
 	defer s.editing.Release()
 	if s.table.byID(j.ID) == j {
-		_ = s.RemoveJob(j.ID) // fails only if the job is gone
+		_ = s.Scheduler.RemoveJob(j.ID) // fails only if the job is gone
 	}
 }
 

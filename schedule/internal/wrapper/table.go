@@ -19,6 +19,7 @@ type lockedTable struct {
 	jobs      map[uuid.UUID]*lockedJob
 	names     map[string]*namesakes     // the jobs that have ticks
 	leftOut   map[locker.Key]locker.Job // see keepScanning
+	ended     map[uuid.UUID]*lockedJob  // see keepEnded
 	immediate int                       // how many of the jobs are immediate
 	adding    *lockedJob                // between begin and commit, unless gocron has removed it again
 	started   bool
@@ -27,7 +28,7 @@ type lockedTable struct {
 
 func newLockedTable() *lockedTable {
 	return &lockedTable{jobs: make(map[uuid.UUID]*lockedJob), names: make(map[string]*namesakes),
-		leftOut: make(map[locker.Key]locker.Job)}
+		leftOut: make(map[locker.Key]locker.Job), ended: make(map[uuid.UUID]*lockedJob)}
 }
 
 // begin announces the job that gocron is about to get, and may run or remove at once. Only one job

@@ -100,6 +100,29 @@ func TestAContextThatEndsInAnExitOrAReloadIsNoWarning(t *testing.T) {
 	}
 }
 
+// The scheduler removes such a job as soon as its context ends, before the program can.
+func TestAOneTimeJobThatIsCanceledAndThenRemovedIsNoWarning(t *testing.T) {
+	for name, then := range map[string]func(*program, gocron.Job){
+		"RemoveJob":    func(p *program, j gocron.Job) { _ = p.RemoveJob(j.ID()) },
+		"RemoveByTags": func(p *program, _ gocron.Job) { p.RemoveByTags("other", "mail") },
+	} {
+		for _, pause := range []time.Duration{0, time.Second} {
+			t.Run(fmt.Sprint(name, " after ", pause), func(t *testing.T) {
+				withFleet(t, func(f *fleet) {
+					ctx, cancel := context.WithCancel(context.Background())
+					p := f.program("a")
+					job := p.add(f.oneTimeAt(time.Minute), 0, gocron.WithContext(ctx), gocron.WithTags("mail"))
+					cancel()
+					time.Sleep(pause)
+					then(p, job)
+					f.UntilMinute(10)
+					p.wantNoWarning()
+				})
+			})
+		}
+	}
+}
+
 func TestAHugeNameIsShortenedInErrorsAndInTheLog(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		p, name := f.program("a"), strings.Repeat("x", 1<<20)
