@@ -11,12 +11,14 @@ const maxPasted = 4 << 10
 var (
 	// clientCommand matches the command that a provider's console offers to copy.
 	clientCommand = regexp.MustCompile(`^(\S+\s+)?(\S*/)?(redis|valkey)-cli\s`)
+	// tlsFlag matches the flag with which that command uses TLS even for redis://.
+	tlsFlag = regexp.MustCompile(`\s--tls(\s|$)`)
 	// commentStart matches the sign of a comment, in the usual files of settings.
 	commentStart = regexp.MustCompile(`(^|\s+)(#|//\s)`)
 	// label matches a variable's name, a key or an item of YAML, or a flag.
 	label = regexp.MustCompile(`^((export\s+)?[\w.-]+\s*=\s*|[\w.-]+:\s+|-[\w-]*\s+)`)
-	// remark matches words after an address that can be neither credentials, a port nor a setting.
-	remark = regexp.MustCompile(`\s[^:@=]*$`)
+	// remark matches words after an address that can be no part of it, such as a port or a database.
+	remark = regexp.MustCompile(`\s+[^\s\d/:@=][^:@=]*$`)
 )
 
 // textAround describes text that was copied together with an address, or returns "". addr must be
@@ -24,6 +26,9 @@ var (
 func textAround(addr string) string {
 	if len(addr) > maxPasted {
 		return ""
+	}
+	if tlsFlag.MatchString(addr) { // without the flag alone, the password would be sent unencrypted
+		return "it has the --tls of a redis-cli command; pass only the URL, and begin it with rediss://"
 	}
 	if clientCommand.MatchString(addr) {
 		return "it is a redis-cli command; pass only the URL, as in redis://user:password@host:6379"
