@@ -100,6 +100,19 @@ func TestRivalRunsTheTickOfADeadOwnerOnceTheNodeIsBack(t *testing.T) {
 	})
 }
 
+// Under gocron's LimitModeWait, a claim ends long before the tick's Grace.
+func TestRivalTriesOnceMoreBeforeMaxClaimTimeEnds(t *testing.T) {
+	withNetwork(t, func(n *network) {
+		owner, rival := n.replica(ms, ms, ms), n.replica(ms, ms, ms)
+		tick := tickWithGrace(time.Hour)
+		tick.MaxClaimTime = 30 * time.Second
+		n.commitHalf(owner, tick)
+		stopNode(n.nodes[1])
+		time.AfterFunc(20*time.Second, n.nodes[1].Faults().Clear)
+		rival.mustWin(n.T, tick)
+	})
+}
+
 func TestRivalsHaveTimeForASplitVoteIfTheNodeIsBackLate(t *testing.T) {
 	withNetwork(t, func(n *network) {
 		const trip = 70 * ms
