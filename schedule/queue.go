@@ -22,10 +22,10 @@ const (
 )
 
 // A queuedTick is a due tick that needs a slot. While it waits, it holds no lock and has written
-// nothing. It gives its slot back whenever it cannot start.
+// nothing. It gives its slot back whenever it cannot start, unless its commit is unfinished.
 //
-// Otherwise one row that cannot be read would take every slot that becomes free. A tick that waited
-// after its claim would die with its replica, and could not move to an idle one.
+// If it always kept the slot, one row that cannot be read would take every slot that becomes free.
+// A tick that waited after its claim would die with its replica, and could not move to an idle one.
 type queuedTick struct {
 	tick    claim.Tick
 	job     *job
