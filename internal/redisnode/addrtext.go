@@ -12,13 +12,13 @@ var (
 	// clientCommand matches the command that a provider's console offers to copy.
 	clientCommand = regexp.MustCompile(`^(\S+\s+)?(\S*/)?(redis|valkey)-cli\s`)
 	// tlsFlag matches the flag with which that command uses TLS even for redis://.
-	tlsFlag = regexp.MustCompile(`\s--tls(\s|$)`)
+	tlsFlag = regexp.MustCompile(`(^|\s)--tls\b`)
 	// commentStart matches the sign of a comment, in the usual files of settings.
 	commentStart = regexp.MustCompile(`(^|\s+)(#|//\s)`)
 	// label matches a variable's name, a key or an item of YAML, or a flag.
 	label = regexp.MustCompile(`^((export\s+)?[\w.-]+\s*=\s*|[\w.-]+:\s+|-[\w-]*\s+)`)
-	// remark matches words after an address that can be no part of it, such as a port or a database.
-	remark = regexp.MustCompile(`\s+[^\s\d/:@=][^:@=]*$`)
+	// remark matches words after an address that hold no credentials, port, database or setting.
+	remark = regexp.MustCompile(`\s+[^\s\d/:@=][^\d:@=]*$`)
 )
 
 // textAround describes text that was copied together with an address, or returns "". addr must be
