@@ -83,7 +83,7 @@ func (t *lockedTable) keepEnded(j *lockedJob) (release func()) {
 	}
 }
 
-// dismiss records that the program has asked to remove the job with the given ID.
+// dismiss records that the program has asked to remove or replace the job with the given ID.
 func (t *lockedTable) dismiss(id uuid.UUID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

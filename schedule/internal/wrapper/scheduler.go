@@ -157,6 +157,7 @@ func (s *lockedScheduler) insert(
 	}
 	old := s.table.byID(replaced)
 	defer close(j.added)
+	s.table.dismiss(j.ID)
 	s.table.begin(j)
 	j.bound.Handle, err = gocronx.AddJob(s.Scheduler, replaced, when, j.gocronTask(),
 		j.gocronOptions())

@@ -123,6 +123,26 @@ func TestAOneTimeJobThatIsCanceledAndThenRemovedIsNoWarning(t *testing.T) {
 	}
 }
 
+// The new job has run and is gone by the time that the warning would be due.
+func TestAOneTimeJobThatIsCanceledAndThenUpdatedIsNoWarning(t *testing.T) {
+	for _, pause := range []time.Duration{0, time.Second} {
+		t.Run(fmt.Sprint("after ", pause), func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				ctx, cancel := context.WithCancel(context.Background())
+				p := f.program("a")
+				job := p.add(f.oneTimeAt(time.Hour), 0, gocron.WithContext(ctx))
+				cancel()
+				time.Sleep(pause)
+				now := gocron.OneTimeJob(gocron.OneTimeJobStartImmediately())
+				_, err := p.Update(job.ID(), now, emptyTask(), gocron.WithName("job"))
+				f.Must(err)
+				f.UntilMinute(10)
+				p.wantNoWarning()
+			})
+		})
+	}
+}
+
 func TestAHugeNameIsShortenedInErrorsAndInTheLog(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		p, name := f.program("a"), strings.Repeat("x", 1<<20)
