@@ -24,8 +24,8 @@ require (
 	github.com/moby/moby/api v1.56.1
 	github.com/moby/moby/client v0.6.2
 	github.com/prometheus/client_golang v1.23.2
-	github.com/quorumlock/quorumlock v0.0.0-20270103141800-60cc0e018598
-	github.com/quorumlock/quorumlock/schedule/otelquorumlock v0.0.0-20261226165528-e31630bf3e66
+	github.com/quorumlock/quorumlock v0.0.0-20270103153158-a1f9b320c7ff
+	github.com/quorumlock/quorumlock/schedule/otelquorumlock v0.0.0-20270103153158-a1f9b320c7ff
 	github.com/redis/go-redis/v9 v9.24.1
 	github.com/riverqueue/river v0.51.2
 	github.com/riverqueue/river/riverdriver/riverpgxv5 v0.51.2
@@ -92,7 +92,7 @@ require (
 	github.com/prometheus/otlptranslator v1.0.0 // indirect
 	github.com/prometheus/procfs v0.20.1 // indirect
 	github.com/quorumlock/quorumlock/schedule/pgxcheckpoint v0.0.0-20261228034123-f82699494d93
-	github.com/quorumlock/quorumlock/schedule/promquorumlock v0.0.0-20270103142124-337df4851942
+	github.com/quorumlock/quorumlock/schedule/promquorumlock v0.0.0-20270103153158-a1f9b320c7ff
 	github.com/riverqueue/river/riverdriver v0.51.2 // indirect
 	github.com/riverqueue/river/rivershared v0.51.2 // indirect
 	github.com/riverqueue/river/rivertype v0.51.2 // indirect
