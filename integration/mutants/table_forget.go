@@ -50,9 +50,9 @@ var forgetMutants = []Mutant{
 	},
 	{
 		Name:    "forget deletes records",
-		Rule:    "a hash with more than a counter stays",
+		Rule:    "the hash of a reserved name stays",
 		File:    "internal/script/forget.lua",
-		Old:     " and call('HLEN', hash) == 1",
+		Old:     " and not string.find(hash, 'ql:h:ql:', 1, true)",
 		New:     "",
 		Package: "./internal/testing/nodetest",
 		Run:     "^TestMiniredis$/^forget$",
