@@ -45,7 +45,7 @@ func TestClientOfOneMemberIsExplained(t *testing.T) {
 	defer member.Close()
 	cfg := realclient.Config(s.prefix, ttl)
 	cfg.Redis = []redis.UniversalClient{member}
-	wantRefusal(t, connect(t, cfg), "report", redlock.ErrNoQuorum, "Clusters")
+	wantRefusal(t, connect(t, cfg), "report", redlock.ErrNoQuorum, "ClusterClient in Redis")
 }
 
 // The configured address answers, and the announced one never does, as with a cluster in Docker.
