@@ -107,9 +107,10 @@ func (f *fleet) awaitSameAlerts(t *testing.T, p *prometheus, alerts ...string) {
 	p.await(t, "absent("+ways(`alertname!="LocksLost"`)+" != 2)")
 }
 
-// The fleets meet their faults side by side, because NoLeader takes two minutes to fire.
+// The fleets meet their faults side by side, because NoLeader takes two minutes to fire. The test
+// runs alone: its 18 targets are in this process, and beside those of the other tests, a busy
+// machine cannot answer all scrapes within their two seconds.
 func TestTheCollectorRaisesTheAlertsOfTheHandlers(t *testing.T) {
-	t.Parallel()
 	require(t, "prometheus")
 	require(t, "promtool")
 	shop, mail := startFleet(t, "shop"), startFleet(t, "mail")
