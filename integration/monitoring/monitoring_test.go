@@ -41,7 +41,8 @@ func TestWithPrometheus(t *testing.T) {
 	shop.add(t, oddName, gocron.DurationJob(time.Second), fail)
 	daily := time.Now().UTC().Add(10 * time.Second).Format("5 4 15 * * *")
 	invoices := shop.add(t, "invoices", gocron.CronJob(daily, true), failUnlessManual)
-	shop.add(t, "slow", gocron.DurationJob(time.Second), runUntil(t.Context()))
+	// No success of this job resets its failures, so a brief stall must not cost it three ticks.
+	shop.add(t, "slow", gocron.DurationJob(5*time.Second), runUntil(t.Context()))
 	shop.add(t, "paused", gocron.DurationJob(time.Second), fail)
 	shop.add(t, "billing", gocron.DurationJob(time.Minute),
 		func(context.Context, schedule.Tick) error { return nil }, schedule.WithExactlyOnce())
