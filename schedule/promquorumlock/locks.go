@@ -47,7 +47,7 @@ func newLockMetrics() lockMetrics {
 			Help: "Locks that were lost while held."}),
 		failedUnlocks: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "quorumlock_lock_unlock_failed_total", ConstLabels: user,
-			Help: "Locks whose release no majority confirmed. Others may have to wait for their TTL."}),
+			Help: "Locks whose release too few nodes confirmed. Others may have to wait for their TTL."}),
 	}
 	// Start each series at 0. A series that starts at 1 shows no increase.
 	for _, outcome := range []string{acquired, held, noQuorum, canceled} {
