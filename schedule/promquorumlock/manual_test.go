@@ -11,7 +11,8 @@ import (
 func instrument(addrs []string) error {
 	metrics := promquorumlock.New()
 	prometheus.MustRegister(metrics)
-	client, err := redlock.New(redlock.Config{Addrs: addrs, Observer: metrics.Locks()})
+	config := redlock.Config{Addrs: addrs, Prefix: "shop:", Observer: metrics.Locks()}
+	client, err := redlock.New(config)
 	if err != nil {
 		return err
 	}
