@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorumlock/quorumlock/redlock"
@@ -17,7 +18,8 @@ func payHandler(
 ) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name := "order:" + r.PathValue("id")
-		err := client.Do(r.Context(), name, pay, redlock.WithMaxWait(2*time.Second))
+		ctx := context.WithoutCancel(r.Context()) // a caller that disconnects must not cancel pay
+		err := client.Do(ctx, name, pay, redlock.WithMaxWait(2*time.Second))
 		switch {
 		case err == nil:
 		case errors.Is(err, redlock.ErrLost): // first, because it can match the next two as well
@@ -57,5 +59,22 @@ func TestTheGuidesHandlerTellsItsErrorsApart(t *testing.T) {
 		time.AfterFunc(time.Second, func() { stopMajority(f.nodes) })
 		want("/free", http.StatusInternalServerError, "the payment may be incomplete\n")
 		want("/other", http.StatusServiceUnavailable, "try again later\n")
+	})
+}
+
+func TestTheGuidesHandlerPaysAlthoughItsCallerDisconnects(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		caller, disconnect := context.WithCancel(f.Context())
+		defer disconnect()
+		handler := payHandler(f.client(), func(ctx context.Context, _ *redlock.Lock) error {
+			disconnect()
+			synctest.Wait()
+			return ctx.Err()
+		})
+		w := httptest.NewRecorder()
+		handler.ServeHTTP(w, httptest.NewRequestWithContext(caller, http.MethodPost, "/", nil))
+		if w.Code != http.StatusOK {
+			f.Errorf("got %d %q, want 200", w.Code, w.Body)
+		}
 	})
 }
