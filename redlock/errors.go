@@ -24,7 +24,7 @@ var (
 
 	// ErrNoQuorum means that too few nodes voted in time, that contenders split the votes, or that
 	// the call timed out in this client's queue, behind thousands of others. The RoundError says
-	// which nodes did not vote, and why.
+	// which nodes had failed by then, and why.
 	ErrNoQuorum = errors.New("redlock: no quorum")
 
 	// ErrLost means that the lock was held but no longer is. Another client may hold it now.
@@ -45,6 +45,9 @@ var (
 // A RoundError describes a failed round, which is one request to all nodes. It matches the errors
 // above that apply, the errors of the nodes, and the error of the caller's context if the context
 // ended the round.
+//
+// A round can end before all nodes have answered: when its outcome is certain, or when the caller's
+// wait ends. A node that has neither answered nor timed out by then is in neither Votes nor Errs.
 type RoundError struct {
 	Op, Name string // "lock", "extend", "unlock", "raise"
 
@@ -59,7 +62,7 @@ type RoundError struct {
 	// never expire. If too few nodes vote because they are new or restarted, Remaining is instead
 	// the time until enough of them vote.
 	Remaining time.Duration
-	Errs      []*NodeError // one for each node that did not vote
+	Errs      []*NodeError // one for each node that has failed or is not voting
 
 	kinds       []error // sentinels, then the context's error
 	detail      string  // explains the failure, beyond its kinds
