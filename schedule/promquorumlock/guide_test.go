@@ -19,7 +19,8 @@ func payHandler(
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name := "order:" + r.PathValue("id")
 		ctx := context.WithoutCancel(r.Context()) // a caller that disconnects must not cancel pay
-		err := client.Do(ctx, name, pay, redlock.WithMaxWait(2*time.Second))
+		err := client.Do(ctx, name, pay,
+			redlock.WithMaxWait(2*time.Second), redlock.WithMaxHold(time.Minute))
 		switch {
 		case err == nil:
 		case errors.Is(err, redlock.ErrLost): // first, because it can match the next two as well
@@ -39,7 +40,7 @@ func TestTheGuidesHandlerTellsItsErrorsApart(t *testing.T) {
 		mux := http.NewServeMux()
 		mux.Handle("/{id}", payHandler(f.client(), func(ctx context.Context, _ *redlock.Lock) error {
 			select {
-			case <-time.After(time.Minute): // longer than the limit of the wait
+			case <-time.After(30 * time.Second): // longer than the limit of the wait
 				return nil
 			case <-ctx.Done():
 				return ctx.Err()
@@ -75,6 +76,24 @@ func TestTheGuidesHandlerPaysAlthoughItsCallerDisconnects(t *testing.T) {
 		handler.ServeHTTP(w, httptest.NewRequestWithContext(caller, http.MethodPost, "/", nil))
 		if w.Code != http.StatusOK {
 			f.Errorf("got %d %q, want 200", w.Code, w.Body)
+		}
+	})
+}
+
+func TestTheGuidesHandlerEndsAPaymentThatHangs(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		handler := payHandler(f.client(), func(ctx context.Context, _ *redlock.Lock) error {
+			select {
+			case <-time.After(time.Hour):
+				return nil
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		})
+		w := httptest.NewRecorder()
+		handler.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/", nil))
+		if want := "the payment may be incomplete\n"; w.Body.String() != want {
+			f.Errorf("got %d %q, want %q", w.Code, w.Body, want)
 		}
 	})
 }
