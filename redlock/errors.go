@@ -24,7 +24,7 @@ var (
 
 	// ErrNoQuorum means that too few nodes voted in time, that contenders split the votes, or that
 	// the call timed out in this client's queue, behind thousands of others. The RoundError says
-	// which nodes had failed by then, and why.
+	// which nodes have failed, and why.
 	ErrNoQuorum = errors.New("redlock: no quorum")
 
 	// ErrLost means that the lock was held but no longer is. Another client may hold it now.
@@ -47,7 +47,7 @@ var (
 // ended the round.
 //
 // A round can end before all nodes have answered: when its outcome is certain, or when the caller's
-// wait ends. A node that has neither answered nor timed out by then is in neither Votes nor Errs.
+// wait ends. A node whose request is still pending then is in neither Votes nor Errs.
 type RoundError struct {
 	Op, Name string // "lock", "extend", "unlock", "raise"
 
