@@ -35,17 +35,23 @@ func payHandler(
 	})
 }
 
+// slowPayment returns a payment that succeeds after d, unless its context ends first.
+func slowPayment(d time.Duration) func(context.Context, *redlock.Lock) error {
+	return func(ctx context.Context, _ *redlock.Lock) error {
+		select {
+		case <-time.After(d):
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
 func TestTheGuidesHandlerTellsItsErrorsApart(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		mux := http.NewServeMux()
-		mux.Handle("/{id}", payHandler(f.client(), func(ctx context.Context, _ *redlock.Lock) error {
-			select {
-			case <-time.After(30 * time.Second): // longer than the limit of the wait
-				return nil
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}))
+		pay := slowPayment(30 * time.Second) // longer than the limit of the wait
+		mux.Handle("/{id}", payHandler(f.client(), pay))
 		want := func(path string, code int, body string) {
 			w := httptest.NewRecorder()
 			mux.ServeHTTP(w, httptest.NewRequest(http.MethodPost, path, nil))
@@ -82,14 +88,7 @@ func TestTheGuidesHandlerPaysAlthoughItsCallerDisconnects(t *testing.T) {
 
 func TestTheGuidesHandlerEndsAPaymentThatHangs(t *testing.T) {
 	inBubble(t, func(f *fixture) {
-		handler := payHandler(f.client(), func(ctx context.Context, _ *redlock.Lock) error {
-			select {
-			case <-time.After(time.Hour):
-				return nil
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		})
+		handler := payHandler(f.client(), slowPayment(time.Hour))
 		w := httptest.NewRecorder()
 		handler.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/", nil))
 		if want := "the payment may be incomplete\n"; w.Body.String() != want {
