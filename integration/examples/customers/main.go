@@ -1,4 +1,4 @@
-// Command customers is the program for reports in docs/database.md, which has its table.
+// Command customers is the program for reports in docs/database.md, which has its tables.
 package main
 
 import (
@@ -51,14 +51,17 @@ func reports(ctx context.Context, names ...string) (jobs []schedule.Job, err err
 		zone, err := time.LoadLocation(zoneName)
 		jobs = append(jobs, schedule.Job{
 			Name: name, When: gocron.CronJob(crontab, false), Since: since,
-			Run: func(_ context.Context, tick schedule.Tick) error {
-				log.Printf("sending %s the report of %s", customer, tick.Local())
-				return nil
+			Run: func(ctx context.Context, tick schedule.Tick) error {
+				_, err := db.ExecContext(ctx, `INSERT INTO deliveries VALUES ($1, $2)
+					ON CONFLICT DO NOTHING`, tick.Key(), customer)
+				return err
 			},
 			Options: []schedule.JobOption{
 				schedule.WithRowError(err), // an unknown zone stops only this job
 				schedule.WithZone(zone),
 				schedule.WithCatchUp(1, 12*time.Hour), // after an outage, send the newest late
+				schedule.WithCatchUpAfterRestart(),    // also after a restart or failover of Redis
+				schedule.WithAttempts(3),              // repeat an interrupted run
 				schedule.WithTags(customer),           // the status page searches names and tags
 			},
 		})
