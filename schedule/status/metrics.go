@@ -13,8 +13,8 @@ import (
 // replicas with max, not sum. A job name with invalid UTF-8, or with control or format characters
 // such as U+202E, is quoted as in Go.
 //
-// If a source has more than 100 rows, at most 100 have gauges of their own: rows that fail, owe
-// ticks, are paused, have different schedules, or have been running for ten minutes.
+// If a source has more than 100 rows, at most 100 have gauges of their own: first rows that owe
+// ticks, then rows that fail, have different schedules, have run for ten minutes, or are paused.
 //
 // A scrape waits at most five seconds for the nodes. While no majority answers, it succeeds within
 // one second, and the job metrics keep their last values. Unknown values are omitted.

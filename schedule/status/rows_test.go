@@ -12,6 +12,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
@@ -94,6 +95,43 @@ func TestOnlyAHundredRowsThatCanAlertHaveSeries(t *testing.T) {
 			sample("failures", "fails-0", 1)).lacks("a-paused")
 		if n := strings.Count(got.Body.String(), "\nquorumlock_job_failures{"); n != 101 {
 			t.Errorf("got series for %d jobs, want 100 rows and the job of Add", n)
+		}
+	})
+}
+
+func TestManyFailingRowsHideNoOtherAlert(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		owing := row("z-owes", "1 * * * *", takes(0, errTimeout))
+		owing.Options = []schedule.JobOption{schedule.WithExactlyOnce()}
+		rows := []schedule.Job{owing, row("z-hangs", "1 * * * *", hangsAfter(0))}
+		for i := range 120 {
+			rows = append(rows, row(fmt.Sprint("fails-", i), "1 * * * *", takes(0, errTimeout)))
+		}
+		a := f.replica("web-1", withRows(new(atomic.Bool), rows...),
+			schedule.WithCheckpoints(checkpointtest.New()))
+		a.Start()
+		f.until("00:12:00")
+		get(f, status.Metrics(a.Scheduler), "/").has(sample("owed_ticks", "z-owes", 1),
+			sample("running", "z-hangs", 1), sample("failures", "fails-0", 1))
+	})
+}
+
+func TestTheRowThatHasOwedLongestKeepsItsSeries(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		rows := []schedule.Job{row("z-first", "1 * * * *", takes(0, errTimeout))}
+		for i := range 100 {
+			rows = append(rows, row(fmt.Sprint("later-", i), "2 * * * *", takes(0, errTimeout)))
+		}
+		for i := range rows {
+			rows[i].Options = []schedule.JobOption{schedule.WithExactlyOnce()}
+		}
+		a := f.replica("web-1", withRows(new(atomic.Bool), rows...),
+			schedule.WithCheckpoints(checkpointtest.New()))
+		a.Start()
+		f.until("00:02:05")
+		got := get(f, status.Metrics(a.Scheduler), "/").has(sample("owed_ticks", "z-first", 1))
+		if n := strings.Count(got.Body.String(), "\nquorumlock_job_owed_ticks{"); n != 100 {
+			t.Errorf("got series for %d rows, want 100", n)
 		}
 	})
 }
