@@ -11,7 +11,8 @@ import (
 // parsers maps each script name to its reply parser.
 var parsers = map[string]func(string) (Reply, error){
 	"acquire": ParseAcquire, "extend": ParseExtend, "release": ParseRelease,
-	"admit": ParseAdmit, "inspect": ParseInspect, "commit": ParseCommit, "confirm": ParseConfirm,
+	"admit": ParseAdmit, "inspect": ParseInspect, "commit": ParseCommit,
+	"confirm": ParseConfirmLease,
 	"claim": func(text string) (Reply, error) {
 		reply, info, err := ParseClaim(text)
 		if err != nil && info != (ClaimInfo{}) {

@@ -119,9 +119,9 @@ func ParseCommit(text string) (Reply, error) {
 	return parseShort(text, withoutTime)
 }
 
-// ParseConfirm parses the reply of confirm.lua. If the letter is Conflict, Left is the time until
-// this leader is far enough past the previous leader's last tick.
-func ParseConfirm(text string) (Reply, error) {
+// ParseConfirmLease parses the reply of confirm.lua. If the letter is Conflict, Left is the time
+// until this leader is far enough past the previous leader's last tick.
+func ParseConfirmLease(text string) (Reply, error) {
 	if !strings.HasPrefix(text, string(rune(Conflict))) {
 		return parseShort(text, withTime)
 	}

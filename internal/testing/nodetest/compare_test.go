@@ -89,7 +89,7 @@ func randomAction(rng *mrand.Rand, keys Keys) (what string, act func(*fixture) s
 	case 15, 16:
 		return send(Commit(keys, token, tick, number, time.Hour, week), script.ParseCommit)
 	case 17:
-		return send(Confirm(keys, token, tick, time.Second, week), script.ParseConfirm)
+		return send(ConfirmLease(keys, token, tick, time.Second, week), script.ParseConfirmLease)
 	case 18, 19:
 		req := randomAcquire(rng, keys, token, number, ttl)
 		req.Leave = []string{"", "leave"}[rng.IntN(2)]

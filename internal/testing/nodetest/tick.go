@@ -260,12 +260,12 @@ func (f *fixture) commit(token string, tick int64, fencing uint64, letter byte) 
 }
 
 func (f *fixture) confirmation(token string, reading int64) *redisnode.Command {
-	return Confirm(f.keys, token, reading, 500*time.Millisecond, week)
+	return ConfirmLease(f.keys, token, reading, 500*time.Millisecond, week)
 }
 
 func (f *fixture) confirm(token string, reading int64, letter byte) script.Reply {
 	f.Helper()
-	return f.parsed(f.confirmation(token, reading), script.ParseConfirm, letter)
+	return f.parsed(f.confirmation(token, reading), script.ParseConfirmLease, letter)
 }
 
 // setFastLeader stores a tick of two seconds ago, by a leader whose clock was ahead, and gives the
