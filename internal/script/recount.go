@@ -9,7 +9,7 @@ import (
 var recountText string
 
 // Recount lowers the number of a node's servers, once its majority has been gone for long enough.
-var Recount = newScript("recount", recountText, 1)
+var Recount = newScript("recount", readText+recountText, 1)
 
 // The letters of Recount, besides Done, Quarantined and WrongDataset.
 const (
