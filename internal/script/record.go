@@ -25,7 +25,8 @@ var retryText string
 
 // The scripts that write to a job's hash without a lock.
 var (
-	Announce = newScriptWithMany("announce", openText+conflictText+formerText+planText+announceText,
+	Announce = newScriptWithMany("announce",
+		openText+conflictText+formerText+planText+readText+announceText,
 		shape{keys: 2, args: 6, ownKeys: 1, ownArgs: 5})
 	Result = newScriptWithMany("result",
 		openText+prunedText+dropText+planText+fieldsText+offsetsText+resultText,
