@@ -1,8 +1,11 @@
 package elector_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
+
+	"github.com/quorumlock/quorumlock/schedule"
 )
 
 func TestASchedulerThatOutlivesItsElectorWarnsOnce(t *testing.T) {
@@ -49,4 +52,35 @@ func TestTakeoverWarnsWithoutTheRestartGuard(t *testing.T) {
 			e.Errorf("got %q, want %d warnings", got, len(e.opts))
 		}
 	})
+}
+
+func TestACallbackThatKeepsTheNextCallWaitingIsNamed(t *testing.T) {
+	t.Parallel()
+	for name, endTerm := range map[string]func(*election, contender){
+		"a lost lease": (*election).cut,
+		"Resign":       func(e *election, c contender) { e.ok(c.Resign(e.Context())) },
+		"Close":        func(e *election, c contender) { e.ok(c.Close()) },
+	} {
+		for _, c := range []struct {
+			callTakes time.Duration
+			warnings  int
+		}{{0, 0}, {30 * time.Second, 0}, {5 * time.Minute, 1}} {
+			inElection(t, fmt.Sprint(name, " and a call of ", c.callTakes), func(e *election) {
+				e.opts = options{schedule.WithOnChange(func(leading bool) {
+					if leading {
+						time.Sleep(c.callTakes)
+					}
+				})}
+				leader := e.join()
+				e.opts = nil
+				e.join()
+				e.sleepUntil(40 * time.Second)
+				endTerm(e, leader)
+				e.sleepUntil(6 * time.Minute)
+				if got := e.log.Lines("WithOnChange"); len(got) != c.warnings {
+					e.Errorf("got %q, want %d warnings", got, c.warnings)
+				}
+			})
+		}
+	}
 }
