@@ -46,10 +46,17 @@ func (c *lockContext) Value(key any) any {
 
 func (c *lockContext) String() string { return fmt.Sprintf("context of lock %q", c.lock.name) }
 
-// Context returns a context for the work that the lock protects. It ends when the lock is lost or
-// released, or when the client is closed; context.Cause then matches ErrLost, ErrNotHeld or
-// ErrClosed. It carries the values of the context passed to TryLock, Lock or Resume, but does not
-// end with that context.
+// Context returns a context that ends when the lock is lost or released, or when the client is
+// closed; context.Cause then matches ErrLost, ErrNotHeld or ErrClosed.
+//
+// It carries the values of the context passed to TryLock, Lock or Resume, but does not end with that
+// context. So work that obeys only this context outlasts its caller's deadline, or a shutdown. Do
+// and TryDo pass a context that ends with both. Without them, derive one:
+//
+//	work, cancel := context.WithCancel(lock.Context())
+//	defer cancel()
+//	stop := context.AfterFunc(ctx, cancel)
+//	defer stop()
 //
 // Like Remaining, its Err and Done methods read the clocks on every call.
 func (l *Lock) Context() context.Context {

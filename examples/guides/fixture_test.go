@@ -2,7 +2,11 @@ package guides
 
 import (
 	"context"
+	"errors"
 	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
@@ -14,6 +18,58 @@ import (
 func buildReport(ctx context.Context) error { return ctx.Err() }
 
 func report(ctx context.Context, _ schedule.Tick) error { return buildReport(ctx) }
+
+// taking returns work as a function that also takes a lock or a tick, and ignores it.
+func taking[T any](work taskFunc) func(context.Context, T) error {
+	return func(ctx context.Context, _ T) error { return work(ctx) }
+}
+
+// A fakeLog replaces package log in an excerpt whose only work is a log line.
+type fakeLog taskFunc
+
+func (work fakeLog) Print(...any) { _ = work(context.Background()) }
+
+// A fakeExec replaces package exec.
+type fakeExec taskFunc
+
+func (work fakeExec) CommandContext(ctx context.Context, _ string) fakeCommand {
+	return func() error { return work(ctx) }
+}
+
+type fakeCommand func() error
+
+func (run fakeCommand) Run() error { return run() }
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// runGocron runs a scheduler until ctx ends.
+func runGocron(ctx context.Context, scheduler gocron.Scheduler) error {
+	scheduler.Start()
+	<-ctx.Done()
+	return scheduler.Shutdown()
+}
+
+// closeAtExit waits until ctx ends, and then stops an Elector and its gocron in the guide's order.
+func closeAtExit(ctx context.Context, elector *schedule.Elector, scheduler gocron.Scheduler) error {
+	<-ctx.Done()
+	return errors.Join(elector.Close(), scheduler.Shutdown())
+}
+
+// shutdownTime is how long shutDownAtExit lets runs finish, as examples/scheduler does.
+const shutdownTime = 5 * time.Second
+
+// shutDownAtExit waits until ctx ends, and then stops a Scheduler.
+func shutDownAtExit(ctx context.Context, scheduler *schedule.Scheduler) error {
+	<-ctx.Done()
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownTime)
+	defer cancel()
+	return scheduler.Shutdown(ctx)
+}
 
 // newClient returns a client of the in-memory nodes, with the default configuration.
 func newClient(t *testing.T, nodes *redlocktest.Quorum) *redlock.Client {

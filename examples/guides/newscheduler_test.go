@@ -98,6 +98,13 @@ func TestAListenerTellsAFaultFromAnotherReplicasRun(t *testing.T) {
 	})
 }
 
+func finishingTask(buildReport taskFunc) gocron.Task {
+	task := gocron.NewTask(func(ctx context.Context) error {
+		return buildReport(context.WithoutCancel(ctx))
+	})
+	return task
+}
+
 func TestATaskCanFinishDuringShutdown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -108,11 +115,9 @@ func TestATaskCanFinishDuringShutdown(t *testing.T) {
 			time.Sleep(20 * time.Second)
 			return ctx.Err()
 		}
-		task := gocron.NewTask(func(ctx context.Context) error {
-			return buildReport(context.WithoutCancel(ctx))
-		})
 		client := newClient(t, redlocktest.Start(t, 1))
-		scheduler := startGocron(t, client, task, gocron.WithStopTimeout(time.Minute))
+		scheduler := startGocron(t, client, finishingTask(buildReport),
+			gocron.WithStopTimeout(time.Minute))
 		at := <-started
 		check(t, scheduler.Shutdown())
 

@@ -2,32 +2,39 @@ package guides
 
 import (
 	"context"
-	"log"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-func TestTheOptionsAreAccepted(t *testing.T) {
-	t.Parallel()
-	client := newClient(t, redlocktest.Start(t, 1))
-	scheduler, err := schedule.New(client, schedule.WithObserver(&schedule.Observer{
-		Missed: func(e schedule.TickEvent) {
-			log.Printf("%s at %s, and %d earlier ticks: %v", e.Tick.Job, e.Tick.At, e.Earlier, e.Err)
-		},
-	}))
-	check(t, err)
-	defer scheduler.Shutdown(t.Context())
-	_, err = scheduler.Add("report", gocron.CronJob("* * * * *", false), report,
-		schedule.WithTimeout(10*time.Second), schedule.WithRetry(3, time.Second),
-		schedule.WithAttempts(3), schedule.WithCatchUp(1, time.Hour),
-		schedule.WithCatchUpAfterRestart())
-	check(t, err)
+func scheduleNewsletter(ctx context.Context, client *redlock.Client, send taskFunc) error {
+	log := fakeLog(send)
+	scheduler := must(schedule.New(client))
+	must(scheduler.Add("newsletter", gocron.CronJob("*/10 * * * * *", true),
+		func(ctx context.Context, tick schedule.Tick) error {
+			log.Print("sending the newsletter of ", tick.At)
+			return ctx.Err() // ctx is canceled if the job loses its lock
+		}))
+	scheduler.Start()
+	return shutDownAtExit(ctx, scheduler)
+}
+
+func scheduleWithRecovery(ctx context.Context, client *redlock.Client, work taskFunc) error {
+	scheduler, report := must(schedule.New(client)), taking[schedule.Tick](work)
+	must(scheduler.Add("report", gocron.CronJob("* * * * *", false), report,
+		schedule.WithTimeout(10*time.Second), // cancel a call that hangs
+		schedule.WithRetry(3, time.Second),   // after an error, call again in 1, 2 and 4 s
+		schedule.WithAttempts(3),             // after a crash, start again on another replica
+		schedule.WithCatchUp(1, time.Hour),   // after downtime, run the newest missed tick,
+		schedule.WithCatchUpAfterRestart()))  // even if Redis has restarted
+	scheduler.Start()
+	return shutDownAtExit(ctx, scheduler)
 }
 
 func TestOnlyBothOptionsCatchUpAfterARestartOfTheOnlyRedis(t *testing.T) {

@@ -11,8 +11,24 @@ import (
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
 
+func exportInASlot(ctx context.Context, client *redlock.Client, work taskFunc) (err error) {
+	export := taking[*redlock.Lock](work)
+	err = client.DoAny(ctx, redlock.Slots("export", 5), export) // five at a time
+	return err
+}
+
+func readerAndWriter(
+	ctx context.Context, client *redlock.Client, work taskFunc,
+) (func() error, func() error) {
+	read, write := taking[*redlock.Lock](work), taking[[]*redlock.Lock](work)
+	slots := redlock.Slots("catalog", 8)
+	reader := func() error { return client.DoAny(ctx, slots, read) }
+	writer := func() error { return client.DoAll(ctx, slots, write) }
+	return reader, writer
+}
+
 // takeASecond is a placeholder for work under a lock.
-func takeASecond[L any](context.Context, L) error {
+func takeASecond(context.Context) error {
 	time.Sleep(time.Second)
 	return nil
 }
@@ -40,11 +56,7 @@ func TestTheSixthExportWaits(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, client := t.Context(), newClient(t, redlocktest.Start(t, 3))
-		export := takeASecond[*redlock.Lock]
-		call := func() (err error) {
-			err = client.DoAny(ctx, redlock.Slots("export", 5), export) // five at a time
-			return err
-		}
+		call := func() error { return exportInASlot(ctx, client, takeASecond) }
 		wantSeconds(t, 1, call, call, call, call, call)
 		wantSeconds(t, 2, call, call, call, call, call, call)
 	})
@@ -54,10 +66,7 @@ func TestReadersShareAndWritersExclude(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, client := t.Context(), newClient(t, redlocktest.Start(t, 3))
-		read, write := takeASecond[*redlock.Lock], takeASecond[[]*redlock.Lock]
-		slots := redlock.Slots("catalog", 8)
-		reader := func() error { return client.DoAny(ctx, slots, read) }
-		writer := func() error { return client.DoAll(ctx, slots, write) }
+		reader, writer := readerAndWriter(ctx, client, takeASecond)
 		wantSeconds(t, 3, reader, reader, reader, writer, writer)
 	})
 }

@@ -3,6 +3,7 @@ package doctest
 import (
 	"go/scanner"
 	"go/token"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -34,6 +35,33 @@ func TestGoBlocksAreExcerptsOfCompiledFiles(t *testing.T) {
 	}
 	if checked == 0 {
 		t.Error("found no Go blocks")
+	}
+}
+
+// runsWork matches the calls to which a block passes the user's work, or that take a lock for it.
+var runsWork = regexp.MustCompile(`\.((Try)?(Do|Lock)(Any|All)?|NewTask|NewJob|Add)\(`)
+
+// Package guides takes such blocks through incidents, so a copy in another program is not enough.
+// It has no SQL driver, which two pages need.
+func TestGoBlocksThatRunWorkAreInPackageGuides(t *testing.T) {
+	t.Parallel()
+	var guides strings.Builder
+	for name, source := range readFiles(t, ".go") {
+		if strings.HasPrefix(name, "examples/guides/") {
+			guides.WriteString(tokens(source))
+		}
+	}
+	for name, page := range readFiles(t, ".md") {
+		inManual := name == "README.md" || strings.HasPrefix(name, "docs/")
+		if !inManual || name == "docs/database.md" || name == "docs/exactly-once.md" {
+			continue
+		}
+		_, blocks := splitMarkdown(page)
+		for _, block := range blocks {
+			if runsWork.MatchString(block) && !strings.Contains(guides.String(), tokens(block)) {
+				t.Errorf("%s: add this block to the excerpts of examples/guides:\n%s", name, block)
+			}
+		}
 	}
 }
 

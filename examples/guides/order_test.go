@@ -1,4 +1,4 @@
-package promquorumlock_test
+package guides
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
 
 // payHandler holds the code that docs/locks.md shows.
@@ -35,6 +36,13 @@ func payHandler(
 	})
 }
 
+// payOnce serves one request with the given context.
+func payOnce(ctx context.Context, client *redlock.Client, pay taskFunc) error {
+	request := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", nil)
+	payHandler(client, taking[*redlock.Lock](pay)).ServeHTTP(httptest.NewRecorder(), request)
+	return nil
+}
+
 // slowPayment returns a payment that succeeds after d, unless its context ends first.
 func slowPayment(d time.Duration) func(context.Context, *redlock.Lock) error {
 	return func(ctx context.Context, _ *redlock.Lock) error {
@@ -48,51 +56,38 @@ func slowPayment(d time.Duration) func(context.Context, *redlock.Lock) error {
 }
 
 func TestTheGuidesHandlerTellsItsErrorsApart(t *testing.T) {
-	inBubble(t, func(f *fixture) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Start(t, 1)
 		mux := http.NewServeMux()
 		pay := slowPayment(30 * time.Second) // longer than the limit of the wait
-		mux.Handle("/{id}", payHandler(f.client(), pay))
+		mux.Handle("/{id}", payHandler(newClient(t, nodes), pay))
 		want := func(path string, code int, body string) {
 			w := httptest.NewRecorder()
 			mux.ServeHTTP(w, httptest.NewRequest(http.MethodPost, path, nil))
 			if w.Code != code || w.Body.String() != body {
-				f.Errorf("%s: got %d %q, want %d %q", path, w.Code, w.Body, code, body)
+				t.Errorf("%s: got %d %q, want %d %q", path, w.Code, w.Body, code, body)
 			}
 		}
-		_, err := f.client().Lock(f.Context(), "order:busy")
-		f.must(err)
+		_, err := newClient(t, nodes).Lock(t.Context(), "order:busy")
+		check(t, err)
 		want("/free", http.StatusOK, "")
 		want("/busy", http.StatusConflict, "the order is busy\n")
-		time.AfterFunc(time.Second, func() { stopMajority(f.nodes) })
+		time.AfterFunc(time.Second, nodes.Node(0).Stop)
 		want("/free", http.StatusInternalServerError, "the payment may be incomplete\n")
 		want("/other", http.StatusServiceUnavailable, "try again later\n")
 	})
 }
 
-func TestTheGuidesHandlerPaysAlthoughItsCallerDisconnects(t *testing.T) {
-	inBubble(t, func(f *fixture) {
-		caller, disconnect := context.WithCancel(f.Context())
-		defer disconnect()
-		handler := payHandler(f.client(), func(ctx context.Context, _ *redlock.Lock) error {
-			disconnect()
-			synctest.Wait()
-			return ctx.Err()
-		})
-		w := httptest.NewRecorder()
-		handler.ServeHTTP(w, httptest.NewRequestWithContext(caller, http.MethodPost, "/", nil))
-		if w.Code != http.StatusOK {
-			f.Errorf("got %d %q, want 200", w.Code, w.Body)
-		}
-	})
-}
-
 func TestTheGuidesHandlerEndsAPaymentThatHangs(t *testing.T) {
-	inBubble(t, func(f *fixture) {
-		handler := payHandler(f.client(), slowPayment(time.Hour))
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Start(t, 1)
+		handler := payHandler(newClient(t, nodes), slowPayment(time.Hour))
 		w := httptest.NewRecorder()
 		handler.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/", nil))
 		if want := "the payment may be incomplete\n"; w.Body.String() != want {
-			f.Errorf("got %d %q, want %q", w.Code, w.Body, want)
+			t.Errorf("got %d %q, want %q", w.Code, w.Body, want)
 		}
 	})
 }
