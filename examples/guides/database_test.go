@@ -2,9 +2,7 @@ package guides
 
 import (
 	"context"
-	"database/sql"
 	"errors"
-	"log"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,20 +15,6 @@ import (
 )
 
 // The page's programs are customers and reminders in integration/examples.
-
-func reschedule(ctx context.Context, db *sql.DB, client *redlock.Client, job, when string) error {
-	_, err := db.ExecContext(ctx,
-		`UPDATE reports SET crontab = $2, since = now() WHERE job = $1 AND crontab <> $2`, job, when)
-	if err != nil {
-		return err
-	}
-	if err := schedule.Refresh(ctx, client); err != nil {
-		log.Print("the change takes effect at the next load: ", err)
-	}
-	return nil
-}
-
-var _ = reschedule // never run, because the module has no SQL driver
 
 // checkInput returns how the input is understood, or a problem to show to the customer.
 func checkInput(scheduler *schedule.Scheduler, name, crontab, zoneName string,

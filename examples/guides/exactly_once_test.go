@@ -18,7 +18,7 @@ import (
 )
 
 // This function is only compiled. The page's code that needs an SQL driver is in
-// integration/examples/invoices and integration/checkpoints.
+// integration/examples and integration/checkpoints.
 func _(request *http.Request, tick schedule.Tick, customerID string) {
 	request.Header.Set("Idempotency-Key", tick.Key()+"/"+customerID)
 }

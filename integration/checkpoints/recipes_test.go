@@ -33,8 +33,10 @@ func TestRecipes(t *testing.T) {
 		"roll a rename back":         func(b *billing) { b.rename(b.bill); b.rollBackRename() },
 		"roll a failing rename back": func(b *billing) { b.rename(fail); b.rollBackRename() },
 		"retire":                     (*billing).retire,
+		"fill a gap":                 (*billing).fillGap,
 		"backfill":                   (*billing).backfill,
 		"backfill from a manual run": (*billing).backfillFromManualRun,
+		"backfill an old row":        (*billing).backfillOldRow,
 		"restore without the job":    (*billing).restoreWithoutTheJob,
 		"restore":                    (*billing).restore,
 		"remove the option":          (*billing).removeOption,
@@ -125,6 +127,36 @@ func (b *billing) retire() {
 	b.wantBilled(b.began, end)
 }
 
+// fillGap loses the ticks of March 6 and 7. A row owes them when it is disabled, and returns with a
+// new Since. Another job gives them up with WithStartAt.
+func (b *billing) fillGap() {
+	b.deploy(b.job("bill", exactlyOnce))
+	b.runThrough(5)
+	failing := b.job("bill", exactlyOnce)
+	failing.Run = fail
+	b.change(failing)
+	b.runThrough(7)
+	disabled := time.Now()
+	next := b.job("bill", exactlyOnce, schedule.WithStartAt(b.at(8, 9)))
+	later := []time.Time{b.at(10, 9)}
+	if b.isRow {
+		b.change()
+		b.runThrough(8)
+		next = b.job("bill", exactlyOnce)
+		next.Since = time.Now()
+		later = []time.Time{b.at(7, 9), next.Since, b.at(10, 9)}
+	}
+	b.change(next)
+	b.runThrough(9)
+
+	b.exec(b.recipe("Fill a gap"))
+	gap := b.job("bill:gap", exactlyOnce, schedule.WithStopAt(disabled))
+	gap.Since = b.at(5, 9)
+	b.change(next, gap)
+	b.runThrough(10)
+	b.wantBilled(append([]time.Time{b.began}, later...)...)
+}
+
 func (b *billing) backfill() {
 	b.deploy(b.job("bill", exactlyOnce))
 	b.runThrough(9)
@@ -141,6 +173,16 @@ func (b *billing) backfillFromManualRun() {
 	b.wipeRedis()
 	b.backfillFrom(kept)
 	b.wantBilled(b.began, b.at(8, 9))
+}
+
+// backfillOldRow bills a customer who came nine days before the store was first used.
+func (b *billing) backfillOldRow() {
+	job := b.job("bill", exactlyOnce)
+	job.Since = b.began.AddDate(0, 0, -9)
+	b.deploy(job)
+	b.runThrough(4)
+	b.backfillFrom(job.Since)
+	b.wantBilled(job.Since, b.at(4, 9))
 }
 
 // backfillFrom repeats all periods after one that ended at t.
@@ -226,7 +268,7 @@ func newBilling(t *testing.T, database server, isRow bool) *billing {
 	b.store, err = sqlcheckpoint.New(b.db, sqlcheckpoint.Config{Dialect: database.dialect})
 	must(t, err)
 	b.exec(`DROP TABLE IF EXISTS invoices, quorumlock_checkpoints;
-		CREATE TABLE invoices (since timestamptz, until timestamptz);` + b.store.Schema())
+		CREATE TABLE invoices (job text, since timestamptz, until timestamptz);` + b.store.Schema())
 	b.nodes = redlocktest.Start(t, 1)
 	b.until(3, 12)
 	b.began = time.Now()
@@ -263,18 +305,23 @@ func (b *billing) exec(statement string, args ...any) {
 	must(b.T, err)
 }
 
-// recipe returns the SQL under a heading of the guide.
-func (b *billing) recipe(heading string) string {
+// recipe returns the first SQL under a heading of the guide.
+func (b *billing) recipe(heading string) string { return guideSQL(b.T, heading)[0] }
+
+// guideSQL returns the blocks of SQL under a heading of the guide.
+func guideSQL(t testing.TB, heading string) (blocks []string) {
 	page, err := os.ReadFile("../../docs/exactly-once.md")
-	must(b.T, err)
+	must(t, err)
 	_, section, _ := strings.Cut(string(page), "# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
-	_, block, found := strings.Cut(section, "```sql\n")
-	if !found {
-		b.Fatalf("the guide has no SQL under %q", heading)
+	for _, rest := range strings.Split(section, "```sql\n")[1:] {
+		block, _, _ := strings.Cut(rest, "```")
+		blocks = append(blocks, block)
 	}
-	statements, _, _ := strings.Cut(block, "```")
-	return statements
+	if len(blocks) == 0 {
+		t.Fatalf("the guide has no SQL under %q", heading)
+	}
+	return blocks
 }
 
 func (b *billing) job(name string, opts ...schedule.JobOption) schedule.Job {
@@ -283,11 +330,11 @@ func (b *billing) job(name string, opts ...schedule.JobOption) schedule.Job {
 }
 
 func (b *billing) bill(ctx context.Context, tick schedule.Tick) (err error) {
-	const insert = "INSERT INTO invoices VALUES ($1, $2)"
+	const insert = "INSERT INTO invoices VALUES ($1, $2, $3)"
 	if tx := sqlcheckpoint.Tx(ctx); tx != nil {
-		_, err = tx.ExecContext(ctx, insert, tick.Previous, tick.At)
+		_, err = tx.ExecContext(ctx, insert, tick.Job, tick.Previous, tick.At)
 	} else {
-		_, err = b.db.ExecContext(ctx, insert, tick.Local().AddDate(0, 0, -1), tick.At)
+		_, err = b.db.ExecContext(ctx, insert, tick.Job, tick.Local().AddDate(0, 0, -1), tick.At)
 	}
 	return err
 }

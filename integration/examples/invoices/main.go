@@ -27,7 +27,7 @@ func main() {
 	db.SetMaxIdleConns(10)                  // the default of 2 makes bursts of ticks reconnect
 	db.SetConnMaxLifetime(30 * time.Second) // leave a read-only server after a failover
 	must(db.Exec(`SELECT pg_advisory_xact_lock(1); -- replicas may start at the same time
-		CREATE TABLE IF NOT EXISTS invoices (since timestamptz, until timestamptz)`))
+		CREATE TABLE IF NOT EXISTS invoices (job text, since timestamptz, until timestamptz)`))
 
 	addrs := []string{"127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"}
 	client := must(redlock.New(redlock.Config{Addrs: addrs, Prefix: "shop:"}))
@@ -52,7 +52,7 @@ func main() {
 func bill(ctx context.Context, tick schedule.Tick) error {
 	log.Print("billing until ", tick.At)
 	_, err := sqlcheckpoint.Tx(ctx).ExecContext(ctx,
-		`INSERT INTO invoices VALUES ($1, $2)`, tick.Previous, tick.At)
+		`INSERT INTO invoices VALUES ($1, $2, $3)`, tick.Job, tick.Previous, tick.At)
 	return err
 }
 

@@ -29,7 +29,7 @@ func TestBill(t *testing.T) {
 	db, err := sql.Open("sqlite3", filepath.Join(t.TempDir(), "shop.db"))
 	check(err)
 	defer db.Close()
-	_, err = db.Exec(`CREATE TABLE invoices (since timestamp, until timestamp)`)
+	_, err = db.Exec(`CREATE TABLE invoices (job text, since timestamp, until timestamp)`)
 	check(err)
 	store, err := sqlcheckpoint.New(db, sqlcheckpoint.Config{Dialect: sqlcheckpoint.SQLite})
 	check(err)

@@ -1,0 +1,84 @@
+// Command subscriptions bills each customer for the time in which it was not suspended. It needs
+// DATABASE_URL, REDIS_ADDR, and the tables of docs/exactly-once.md#bill-each-customer.
+package main
+
+import (
+	"context"
+	"database/sql"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/sqlcheckpoint"
+)
+
+var db = must(sql.Open("pgx", os.Getenv("DATABASE_URL")))
+
+func main() {
+	client := must(redlock.New(redlock.Config{Addrs: []string{os.Getenv("REDIS_ADDR")}}))
+	defer client.Close()
+	db.SetMaxIdleConns(10)                  // the default of 2 makes bursts of ticks reconnect
+	db.SetConnMaxLifetime(30 * time.Second) // leave a read-only server after a failover
+	store := must(sqlcheckpoint.New(db, sqlcheckpoint.Config{Dialect: sqlcheckpoint.PostgreSQL}))
+	if err := store.CreateTable(context.Background()); err != nil {
+		log.Fatal(err)
+	}
+	scheduler := must(schedule.New(client,
+		schedule.WithSource(customers, 20*time.Second), schedule.WithCheckpoints(store)))
+	scheduler.Start()
+
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	<-ctx.Done()
+	stop()
+	if err := scheduler.Shutdown(context.Background()); err != nil {
+		log.Print(err)
+	}
+}
+
+// customers is the source. It returns suspended customers too, because they may still owe ticks.
+func customers(ctx context.Context, names ...string) (jobs []schedule.Job, err error) {
+	rows, err := db.QueryContext(ctx, `SELECT job, crontab, since
+		FROM customers WHERE $1 OR job = ANY($2)`, len(names) == 0, names)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var name, crontab string
+		var since time.Time
+		if err := rows.Scan(&name, &crontab, &since); err != nil {
+			return nil, err
+		}
+		jobs = append(jobs, schedule.Job{
+			Name: name, When: gocron.CronJob(crontab, false), Since: since, Run: billCustomer,
+			Options: []schedule.JobOption{schedule.WithExactlyOnce(), schedule.WithTimeout(time.Minute)},
+		})
+	}
+	return jobs, rows.Err()
+}
+
+// billCustomer writes the invoice of a period. Its UPDATE locks the customer's row. So the invoice
+// either sees a concurrent suspension, or that suspension starts after the period.
+func billCustomer(ctx context.Context, tick schedule.Tick) error {
+	_, err := sqlcheckpoint.Tx(ctx).ExecContext(ctx, `
+		WITH customer AS (UPDATE customers SET billed_until = greatest(billed_until, $3)
+			WHERE job = $1 RETURNING since, suspended)
+		INSERT INTO invoices SELECT $1, $2, $3,
+			tstzmultirange(tstzrange(greatest(since, $2), $3)) - suspended FROM customer`,
+		tick.Job, tick.Previous, tick.At)
+	return err
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return v
+}
