@@ -301,3 +301,42 @@ func TestDeletedRowWarnsOnlyOfTicksThatItOwed(t *testing.T) {
 		s.wantLog(2, `WARN.*while it owed.*job=bill first=\S+00:20:00.000Z owed=3`) // on each replica
 	})
 }
+
+// The row is done through minute 10, is left out at minute 15 or 45, and returns with a new Since.
+func TestTheWarningsOfAGapNameItsFirstTickAndARemedy(t *testing.T) {
+	t.Parallel()
+	const (
+		enabled = `WARN.*row is enabled again.*`
+		remedy  = `#fill-a-gap" job=bill first=\S+00:20:00.000Z `
+		from    = `from=\S+00:10:00.000Z through=\S+`
+	)
+	t.Run("owed ticks", func(t *testing.T) {
+		inBubble(t, func(s *service) {
+			until(1)
+			s.define(s.rows, "bill", every(10), failsAt(20))
+			s.start(1)
+			until(45)
+			s.putRow(nil)
+			until(65)
+			s.putRow(every(10))
+			until(71)
+			s.wantPeriods("bill", []period{{1, 10}, {65, 70}})
+			s.wantLog(1, `WARN.*row vanished.*WithStopAt.* first=\S+00:20:00.000Z owed=3`)
+			s.wantLog(1, enabled+remedy+from+"01:05:00.000Z")
+		})
+	})
+	t.Run("no tick", func(t *testing.T) {
+		inBubble(t, func(s *service) {
+			until(1)
+			s.define(s.rows, "bill", every(10), nil)
+			s.start(1)
+			until(15)
+			s.putRow(nil)
+			until(18)
+			s.putRow(every(10))
+			until(21)
+			s.wantPeriods("bill", []period{{1, 10}, {18, 20}})
+			s.wantLog(1, enabled+`#bill-each-customer" job=bill `+from+"00:18:00.000Z")
+		})
+	})
+}

@@ -191,7 +191,10 @@ func (j *Job) mayHaveRun(ctx context.Context, through time.Time) bool {
 	return !read.Answered() || len(runs) > 0 && !runs[0].At.After(through)
 }
 
+// gapAdvice names the remedy for a gap. A backfill would also run all later ticks.
+const gapAdvice = "to run only those, see docs/exactly-once.md#fill-a-gap"
+
 func (j *Job) warnOfDrop(first, from, through time.Time) {
-	j.warn("schedule: owed ticks before the row's Since or WithStartAt were left out;"+
-		" backfill them if they are needed", "first", first, "from", from, "through", through)
+	j.warn("schedule: owed ticks before the row's Since or WithStartAt were left out; "+gapAdvice,
+		"first", first, "from", from, "through", through)
 }

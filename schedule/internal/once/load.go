@@ -79,15 +79,24 @@ func (j *Job) load(ctx context.Context) (c Checkpoint, err error) {
 func (j *Job) noteChange(p plan, known, replacement, c Checkpoint) {
 	switch {
 	case c.equal(replacement):
-		j.warn("schedule: checkpoint was deleted or lost, and is stored again;"+
-			" backfill ticks that are missing",
-			"last_known", known.Done, "from", clock.Earlier(p.ended(known), p.ended(c)),
-			"through", p.ended(c))
+		j.warnOfLoss(p, known, c)
 	case c.Done.Before(known.Done) && !p.isInFuture(known, j.now()):
 		j.warnOf(movedBack, "done", c.Done, "last_known", known.Done)
 	case c.Done.After(known.Done) && p.showsCommit(c):
 		j.unexplained.Store(new(c.Done))
 	}
+}
+
+// warnOfLoss warns that c has replaced a checkpoint that vanished. known is its copy, which may
+// lack the last commits.
+func (j *Job) warnOfLoss(p plan, known, c Checkpoint) {
+	attrs := []any{"last_known", known.Done}
+	if first := p.oldest(known); first.Before(p.oldest(c)) {
+		attrs = append(attrs, "first", first)
+	}
+	attrs = append(attrs, "from", clock.Earlier(p.ended(known), p.ended(c)), "through", p.ended(c))
+	j.warn("schedule: checkpoint was deleted or lost, and is stored again; ticks may be missing; "+
+		gapAdvice, attrs...)
 }
 
 // update stores the result of a load in the copy, which was known when the load began.

@@ -180,7 +180,8 @@ func TestDeletedCheckpointRepeatsNothing(t *testing.T) {
 		if calls := s.callsOf("bill"); len(calls) < 3 || !calls[2].At.After(minute(2)) {
 			s.Errorf("got %+v, want only later ticks", calls)
 		}
-		s.wantLog(1, `checkpoint was deleted.* from=\S+00:02:00.000Z through=\S+00:03:00.000Z`)
+		s.wantLog(1, `checkpoint was deleted.*#fill-a-gap.* first=\S+00:03:00.000Z `+
+			`from=\S+00:02:00.000Z through=\S+00:03:00.000Z`)
 	})
 }
 

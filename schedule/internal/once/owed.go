@@ -110,7 +110,8 @@ func (j *Job) WarnIfAbandoned(ctx context.Context) {
 	}
 	if owed.Ticks > 0 {
 		j.warn("schedule: row vanished or became invalid while it owed ticks; to run them, restore"+
-			" it with the same Since", "first", owed.Oldest, "owed", owed.Ticks)
+			" it with the same Since, and with WithStopAt if no later tick may run; a new Since gives"+
+			" them up", "first", owed.Oldest, "owed", owed.Ticks)
 	}
 }
 
