@@ -1,6 +1,7 @@
 package redlock_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -169,5 +170,26 @@ func TestACounterAheadOfTheClockStays(t *testing.T) {
 		f.use(u, "k")
 		time.Sleep(forgetTime)
 		f.wantCounters("k", 3)
+	})
+}
+
+// A busy rival takes a lock whose key has vanished. It releases the lock and deletes its counter
+// before the holder's next renewal.
+func TestDoReportsARivalWhoseCounterIsDeleted(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		u, rival := f.user(redlock.Config{}), f.user(redlock.Config{})
+		err := u.Do(f.Context(), "k", func(ctx context.Context, _ *redlock.Lock) error {
+			f.nodes[0].Delete("k")
+			delayReplies(100*time.Microsecond, f.nodes...)
+			f.use(rival, "k")
+			for i := range 2100 {
+				f.use(rival, fmt.Sprint("order ", i))
+			}
+			f.wantCounters("k", 0)
+			f.wantErr(ctx.Err())
+			return nil
+		})
+		f.wantErr(err, redlock.ErrLost)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -249,5 +250,33 @@ func TestUnlockGivesASilentNodeOnlyOneTimeout(t *testing.T) {
 		f.wantErr(l.Unlock(f.Context()), redlock.ErrNoQuorum)
 		f.wantTook(began, defaultTimeout, defaultTimeout)
 		time.Sleep(3 * defaultTimeout)
+	})
+}
+
+// The client has not noticed the flush, so each Unlock needs to know whether the node still votes.
+func TestManyUnlocksAfterAFlushShareTheirQuestion(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		var locks []*redlock.Lock
+		for i := range 100 {
+			locks = append(locks, f.mustLock(u, fmt.Sprint("order ", i)))
+		}
+		var admissions atomic.Int64
+		f.nodes[0].OnExecuted(func(e fakenode.Executed) {
+			if e.Script == "admit" {
+				admissions.Add(1)
+			}
+		})
+		f.nodes[0].Flush()
+		delayReplies(time.Millisecond, f.nodes...)
+		var all sync.WaitGroup
+		for _, l := range locks {
+			all.Go(func() { f.wantErr(l.Unlock(f.Context())) })
+		}
+		all.Wait()
+		if got := admissions.Load(); got == 0 || got > 5 {
+			f.Errorf("got %d admissions, want 1 to 5", got)
+		}
 	})
 }

@@ -122,7 +122,7 @@ var memberMutants = []Mutant{
 	{
 		Name:    "slowness: Unlock outlasts its limit",
 		Rule:    "the check for lost keys counts towards the time limit of Unlock",
-		File:    "quorum/release.go",
+		File:    "quorum/loss.go",
 		Old:     "; ends != 0 {",
 		New:     "; false {",
 		Package: "./redlock",
