@@ -142,3 +142,59 @@ func TestAWinnerLeavesTheQueuesOfAllNodes(t *testing.T) {
 		f.wantKeys("k", 3)
 	})
 }
+
+func TestAWriterAndBusyReadersTakeTurns(t *testing.T) {
+	t.Parallel()
+	for name, pause := range map[string]time.Duration{"with pauses": time.Second, "in a loop": 0} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, 1, func(f *fixture) {
+				slots, busy := redlock.Slots("catalog", 8), f.withTimeout(6*time.Second)
+				var all sync.WaitGroup
+				loop := func(who string, pause time.Duration, call func() error) {
+					for time.Sleep(pause); busy.Err() == nil; time.Sleep(pause) {
+						if err := call(); err != nil {
+							f.Errorf("%s: %v", who, err)
+						}
+					}
+				}
+				limit := redlock.WithMaxWait(3 * time.Second)
+				readers := []*user{f.userAt(time.Millisecond), f.userAt(time.Millisecond)}
+				writer := f.userAt(time.Millisecond)
+				for i := range 24 {
+					read := workFor(time.Duration(130+2*i) * time.Millisecond)
+					all.Go(func() {
+						loop("reader", 0, func() error {
+							return readers[i%2].DoAny(f.Context(), slots, read, limit)
+						})
+					})
+				}
+				write := func(context.Context, []*redlock.Lock) error { return nil }
+				loop("writer", pause, func() error { return writer.DoAll(f.Context(), slots, write, limit) })
+				all.Wait()
+			})
+		})
+	}
+}
+
+// Each of four clients has a backlog of transfers for one account, which also need the ledger.
+func TestABacklogOfDoAllDoesNotDelayACallForALaterName(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		transfer := func(context.Context, []*redlock.Lock) error {
+			time.Sleep(100 * time.Millisecond)
+			return nil
+		}
+		var all sync.WaitGroup
+		for account := range 4 {
+			u, names := f.userAt(time.Millisecond), []string{fmt.Sprint("account ", account), "ledger"}
+			for range 10 {
+				all.Go(func() { f.wantErr(u.DoAll(f.Context(), names, transfer)) })
+			}
+		}
+		u := f.userAt(time.Millisecond)
+		time.Sleep(time.Second)
+		f.wantErr(u.Do(f.Context(), "ledger", workFor(0), redlock.WithMaxWait(time.Second)))
+		all.Wait()
+	})
+}
