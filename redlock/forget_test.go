@@ -193,3 +193,47 @@ func TestDoReportsARivalWhoseCounterIsDeleted(t *testing.T) {
 		f.wantErr(err, redlock.ErrLost)
 	})
 }
+
+// Each generation of a busy client ends while its tokens are still ahead of a node's clock.
+func TestABusyClientDeletesCountersThatWereAheadOfANode(t *testing.T) {
+	t.Parallel()
+	for name, prepare := range map[string]func(*fixture, *user){
+		"a node is behind":    func(f *fixture, _ *user) { f.nodes[0].StepClock(-3 * time.Second) },
+		"the client is ahead": func(_ *fixture, u *user) { u.clock.stepWall(5 * time.Second) },
+		"after Admit":         func(f *fixture, u *user) { f.wantErr(u.Admit(f.Context())) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, 2, func(f *fixture) { // each lock needs both nodes
+				u := f.user(redlock.Config{})
+				prepare(f, u)
+				delayReplies(100*time.Microsecond, f.nodes...)
+				for i := range 2100 {
+					f.use(u, fmt.Sprint("order ", i))
+				}
+				time.Sleep(forgetTime)
+				for _, n := range f.nodes {
+					if left := len(n.Keys()); left > 2 {
+						f.Errorf("%s has %d keys, want no counters", n.Name(), left)
+					}
+				}
+			})
+		})
+	}
+}
+
+// Only the handle shows such a client how large the counter is.
+func TestAClientWhoseClockIsBehindDeletesTheCounterOfAResumedLock(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		u, slow := f.user(redlock.Config{}), f.user(redlock.Config{})
+		slow.clock.stepWall(-time.Minute)
+		handle, err := f.mustLock(u, "order").Detach()
+		f.wantErr(err)
+		l, err := slow.Resume(f.Context(), handle)
+		f.wantErr(err)
+		f.wantErr(l.Unlock(f.Context()))
+		time.Sleep(forgetTime)
+		f.wantCounters("order", 0)
+	})
+}
