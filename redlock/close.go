@@ -27,12 +27,12 @@ func (c *Client) Close() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 4*c.engine.NodeTimeout())
 	defer cancel()
-	return c.closeWithin(ctx)
+	return c.closeWithin(ctx, onlyHeld)
 }
 
 // Shutdown is like Close, but may block until ctx ends. Use it for clients with tens of thousands
 // of locks, or to wait for failing nodes. It returns as soon as all locks are released or their
-// keys have expired.
+// keys have expired. That includes the locks whose release Unlock or Do could not confirm.
 //
 // If ctx ends first, the client is still closed, and the error also matches the error of ctx. If
 // ctx has already ended, no lock is released.
@@ -46,16 +46,24 @@ func (c *Client) Shutdown(ctx context.Context) error {
 	if ctx == nil {
 		return withOp("shutdown", "", invalid("the context is nil"))
 	}
-	err := c.closeWithin(ctx)
+	err := c.closeWithin(ctx, alsoUnconfirmed)
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("%w (%w)", err, ctx.Err())
 	}
 	return err
 }
 
+// A closeScope says which locks the closing waits for.
+type closeScope uint8
+
+const (
+	onlyHeld        closeScope = iota // so an outage does not delay the exit of an idle client
+	alsoUnconfirmed                   // see unconfirmedReleases
+)
+
 // closeWithin closes the client on the first call, and waits for the result on every call. When ctx
 // ends, the closing is cut short for all callers.
-func (c *Client) closeWithin(ctx context.Context) error {
+func (c *Client) closeWithin(ctx context.Context, scope closeScope) error {
 	defer context.AfterFunc(ctx, c.abortClose)()
 	c.mu.Lock()
 	first := !c.closed
@@ -65,7 +73,7 @@ func (c *Client) closeWithin(ctx context.Context) error {
 		if ctx.Err() != nil {
 			c.abortClose() // AfterFunc may take a moment
 		}
-		c.closeErr = c.close(c.closeCtx)
+		c.closeErr = c.close(c.closeCtx, scope)
 		c.abortClose()
 		close(c.closeDone)
 	}
@@ -76,7 +84,7 @@ func (c *Client) closeWithin(ctx context.Context) error {
 }
 
 // close ends and releases the held locks, waits for the calls in flight, and closes the engine.
-func (c *Client) close(ctx context.Context) error {
+func (c *Client) close(ctx context.Context, scope closeScope) error {
 	close(c.closing)
 	c.votes.stop()
 	c.engine.Stop()
@@ -95,6 +103,9 @@ func (c *Client) close(ctx context.Context) error {
 	errs := []error{c.releaseAll(ctx, held)}
 	if errs[0] != nil {
 		reportUnreleased(held)
+	}
+	if scope == alsoUnconfirmed {
+		errs = append(errs, c.releaseAll(ctx, c.unconfirmed.collect(ctx, c.cfg.limits.ForUnlock())))
 	}
 	clock.SleepUnless(ctx, maxLogWait, logged)
 	// Calls in flight finish within this time, unless one of Config.Redis blocks for longer.
@@ -143,9 +154,8 @@ const (
 	closeSlowWindow = 128
 )
 
-// releaseAll releases the locks that were held when the client was closed, until ctx ends. It
-// retries unconfirmed releases until their keys expire. It returns one summary error, because there
-// may be thousands of locks.
+// releaseAll releases the locks, until ctx ends. It retries unconfirmed releases until their keys
+// expire. It returns one summary error, because there may be thousands of locks.
 func (c *Client) releaseAll(ctx context.Context, held []closedHold) error {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.MaxTTL)
 	defer cancel()
@@ -161,7 +171,7 @@ func (c *Client) releaseAll(ctx context.Context, held []closedHold) error {
 		released += freed
 		held = retry
 		failure = cmp.Or(err, failure)
-		if len(held) == 0 || !c.engine.AwaitQuorum(ctx, wait, nil) {
+		if len(held) == 0 || !c.awaitNodes(ctx, held, wait) {
 			break
 		}
 	}
@@ -171,6 +181,18 @@ func (c *Client) releaseAll(ctx context.Context, held []closedHold) error {
 	return fmt.Errorf(
 		"redlock: close: %d of %d locks were not released and will expire with their TTL: %w",
 		total-released, total, cmp.Or(failure, error(ErrNoQuorum)))
+}
+
+// awaitNodes blocks until a majority is reachable, checking at the given interval. It returns false
+// if ctx ends or the keys of all these locks expire first.
+func (c *Client) awaitNodes(ctx context.Context, held []closedHold, interval time.Duration) bool {
+	now, left := c.clock.Now().Mono, time.Duration(0)
+	for _, h := range held {
+		left = max(left, h.expiresAt-now)
+	}
+	ctx, cancel := context.WithTimeout(ctx, left)
+	defer cancel()
+	return c.engine.AwaitQuorum(ctx, interval, nil)
 }
 
 // releaseEach tries once to release each lock. It returns the number of released locks, and the
@@ -189,10 +211,10 @@ func (c *Client) releaseEach(
 		case window <- struct{}{}:
 			h := held[sent]
 			sent++
-			h.lock.hold.Release(0, func(got quorum.ReleaseResult) {
+			h.lock.hold.Release(h.keep(c.clock.Now()), func(got quorum.ReleaseResult) {
 				const lostBefore, isRetry = false, true
 				err := c.releaseError(h.event.Name, got, lostBefore, isRetry)
-				if err == nil {
+				if err == nil && !h.unlocked {
 					c.cfg.Observer.freed(h.event)
 					h.lock.reportEnd(h.event.Held, nil)
 				}
@@ -229,11 +251,28 @@ func reportUnreleased(held []closedHold) {
 	}
 }
 
-// A closedHold is a lock that was still held when Close was called.
+// A closedHold is a lock that the closing client must release.
 type closedHold struct {
-	lock  *Lock
-	event Event // for the Observer
-	inUse bool  // see Lock.inUse
+	lock      *Lock
+	event     Event         // for the Observer
+	inUse     bool          // see Lock.inUse
+	expiresAt time.Duration // see Lock.keysExpireAt
+	unlocked  bool          // Unlock was called, and has reported to the Observer
+	keepUntil time.Duration // if unlocked, the monotonic time at which WithMinHold ends
+}
+
+// keep returns how long the keys must remain after a release.
+func (h closedHold) keep(now clock.Reading) time.Duration {
+	if !h.unlocked {
+		return 0
+	}
+	return max(h.keepUntil-now.Mono, 0)
+}
+
+// closedHold describes the lock for its release. Called with l.mu held.
+func (l *Lock) closedHold() closedHold {
+	return closedHold{lock: l, inUse: l.inUse, expiresAt: l.keysExpireAt(),
+		event: Event{Name: l.name, Token: l.fencing, Held: l.client.clock.Now().Since(l.wonAt)}}
 }
 
 // endOnClose ends a lock because its client is closed, and returns the keys to release. It returns
@@ -245,6 +284,5 @@ func (l *Lock) endOnClose() (closedHold, bool) {
 		return closedHold{}, false
 	}
 	l.finish(closed, &RoundError{Op: "hold", Name: l.name, kinds: []error{ErrClosed}})
-	return closedHold{lock: l, inUse: l.inUse, event: Event{Name: l.name, Token: l.fencing,
-		Held: l.client.clock.Now().Since(l.wonAt)}}, true
+	return l.closedHold(), true
 }
