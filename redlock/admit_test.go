@@ -40,6 +40,15 @@ func TestNoCopyOfAdmitEndsALaterQuarantine(t *testing.T) {
 	}
 }
 
+func TestAFailedAdmitMatchesErrNoQuorum(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.nodes[0].Faults().Down(true)
+		f.wantErr(u.Admit(f.Context()), redlock.ErrNoQuorum)
+	})
+}
+
 // The steps of all calls and of the clients' first handshakes interleave.
 func TestConcurrentAdmitsSucceed(t *testing.T) {
 	t.Parallel()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -117,7 +118,9 @@ func (c *Client) close(ctx context.Context, scope closeScope) error {
 	case <-returned:
 	case <-ctx.Done():
 	}
-	errs = append(errs, c.engine.Close(ctx))
+	if err := c.engine.Close(ctx); err != nil {
+		errs = append(errs, redisnode.Mark(err, ErrClosed))
+	}
 	return errors.Join(errs...)
 }
 

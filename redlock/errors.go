@@ -12,9 +12,9 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// The kinds of failure. With errors.Is, every error of this package matches at least one of these,
-// or the error of the caller's context, or both. It matches context.Canceled or
-// context.DeadlineExceeded only if that context has ended.
+// The kinds of failure. With errors.Is, every error that a call of this package returns matches at
+// least one of these, or the error of the caller's context, or both. It matches context.Canceled or
+// context.DeadlineExceeded only if that context has ended. Do also passes on its function's error.
 var (
 	// ErrHeld means that a majority of the nodes reports another holder, or keeps the lock for an
 	// earlier waiter. The nodes in Config.Joining count towards that majority. A wait also ends
@@ -24,7 +24,7 @@ var (
 
 	// ErrNoQuorum means that too few nodes voted in time, that contenders split the votes, or that
 	// the call timed out in this client's queue, behind thousands of others. The RoundError says
-	// which nodes have failed, and why.
+	// which nodes have failed, and why. Admit needs each of its nodes, and returns NodeErrors.
 	ErrNoQuorum = errors.New("redlock: no quorum")
 
 	// ErrLost means that the lock was held but no longer is. Another client may hold it now.
