@@ -12,6 +12,8 @@ import (
 func TestAllInvalidOptionsAreReportedTogether(t *testing.T) {
 	t.Parallel()
 	const invalid = `redlock: lock "k": invalid: `
+	const useAJob = "; no lock outlasts its process by more than its TTL, so to run work once in" +
+		" each period, use a scheduled job"
 	for _, c := range []struct {
 		name string
 		opts []redlock.LockOption
@@ -19,12 +21,15 @@ func TestAllInvalidOptionsAreReportedTogether(t *testing.T) {
 	}{
 		{"no TTL, and MinHold above MaxTTL", []redlock.LockOption{
 			redlock.WithTTL(0), redlock.WithMinHold(time.Hour)},
-			[]string{"WithTTL(0s): must be positive", "WithMinHold(1h0m0s): above Config.MaxTTL, 1m0s"}},
+			[]string{"WithTTL(0s): must be positive",
+				"WithMinHold(1h0m0s): above Config.MaxTTL, 1m0s" + useAJob}},
+		{"only MinHold, which no TTL would allow", []redlock.LockOption{redlock.WithMinHold(time.Hour)},
+			[]string{"WithMinHold(1h0m0s): above Config.MaxTTL, 1m0s" + useAJob}},
 		{"a TTL that is too long, and MinHold above MaxHold", []redlock.LockOption{
 			redlock.WithTTL(time.Hour), redlock.WithMinHold(30 * time.Second),
 			redlock.WithMaxHold(20 * time.Second)},
 			[]string{"WithTTL(1h0m0s): above Config.MaxTTL, 1m0s;" +
-				" a lock renews itself, so use WithMaxHold for a long expiry",
+				" a lock renews itself, so use WithMaxHold to limit long work" + useAJob,
 				"WithMinHold(30s): above WithMaxHold, 20s"}},
 		{"no TTL, and a MaxHold that leaves nothing", []redlock.LockOption{
 			redlock.WithTTL(-1), redlock.WithMaxHold(time.Millisecond)},
