@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -65,6 +66,23 @@ func TestLossIsReportedOnceWithItsCause(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A process that is short of CPU sees the same timeouts as one that is cut off.
+func TestWarningsOfTimeoutsDoNotBlameOnlyRedis(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		var logs logBuffer
+		u := f.user(redlock.Config{Logger: logs.logger()})
+		f.mustLock(u, "k")
+		u.cut(0)
+		time.Sleep(redlock.DefaultTTL)
+		for _, message := range []string{"node is failing", "lock lost"} {
+			if !regexp.MustCompile(message + ".*short of CPU").MatchString(logs.String()) {
+				f.Errorf("logged %q, want %q to mention the CPU", &logs, message)
+			}
+		}
+	})
 }
 
 // Contexts end in time even if an Observer is slow. That must also hold while nodes are failing,

@@ -97,7 +97,7 @@ func TestADetachedCallWaitsAndWarnsOnce(t *testing.T) {
 				return nil
 			}))
 			f.wantErr(<-inner)
-			if strings.Count(logs.String(), `deadlock" name=k`) != 1 {
+			if strings.Count(logs.String(), `for itself" name=k`) != 1 {
 				f.Errorf("logged %q, want one warning", &logs)
 			}
 		})
@@ -119,7 +119,7 @@ func TestANestedCallWithAnUnrelatedContextWarnsOnce(t *testing.T) {
 					time.Sleep(time.Second)
 					return u.Do(ctx, "k", workFor(0))
 				}), redlock.ErrHeld, context.DeadlineExceeded)
-				if strings.Count(logs.String(), `deadlock" name=k`) != 1 {
+				if strings.Count(logs.String(), `for itself" name=k`) != 1 {
 					f.Errorf("%s, %d calls ahead: logged %q, want one warning", name, ahead, &logs)
 				}
 			})
@@ -163,7 +163,7 @@ func TestANestedCallInASemaphoreWarnsOnlyIfItIsFull(t *testing.T) {
 				})
 			}
 			all.Wait()
-			if got := strings.Contains(logs.String(), `deadlock" name=k`); got != stuck {
+			if got := strings.Contains(logs.String(), `for itself" name=k`); got != stuck {
 				f.Errorf("%d slots: logged %q, want a warning: %v", slots, &logs, stuck)
 			}
 		})

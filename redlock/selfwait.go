@@ -34,7 +34,7 @@ func (w *waiter) logSelfWait(last *RoundError) {
 	}
 	if s.warned = onceAMinute(&c.loggedDeadlockAt, c.clock.Now().Mono); s.warned {
 		c.log.Warn("redlock: Lock is waiting for a lock held under this client's own identity;"+
-			" if the caller holds the lock, this is a deadlock",
+			" that is normal for a spare worker, but a call inside that lock's work waits for itself",
 			"name", w.name, "holder", last.Holder, "waited", waited.Round(time.Second))
 	}
 }
