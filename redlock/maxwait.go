@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// minAskTime is the time that WithMaxWait leaves to the first request for a name. Without it, a
-// free name would fail with ErrNoQuorum if the limit is tiny, or if DoAll has won the name before
-// it just in time. It is fixed, so that slow nodes cannot prolong the call.
+// minAskTime is the time that the first request for a name may take, even past WithMaxWait.
+// Otherwise a call could fail with ErrNoQuorum although the name is free: if its limit is shorter
+// than a round trip, or if DoAll has used up the limit on earlier names. The time is a constant, so
+// that slow nodes cannot prolong the call.
 const minAskTime = 50 * time.Millisecond
 
 // errMaxWait takes the place of the context's error if WithMaxWait has ended a call.

@@ -18,11 +18,12 @@ import (
 type overload struct {
 	active      bool
 	handshakeAt time.Time     // when the newest handshake began; zero if it has ended
-	shortest    time.Duration // round trip; a recent one would not do, because an overload lasts
+	shortest    time.Duration // of all round trips; in an overload, all recent ones are slow
 }
 
-// hasHandshake reports whether a probe that took roundTrip should leave the handshake to an earlier
-// probe. It should not if the node has had enough time to answer that handshake.
+// hasHandshake reports whether a probe should skip its handshake, because the node is overloaded
+// and an earlier probe's handshake is still in flight. roundTrip is how long this probe took. If
+// the earlier handshake is overdue at that speed, it may be lost, and no longer counts.
 func (o *overload) hasHandshake(roundTrip time.Duration, now time.Time) bool {
 	return o.active && now.Sub(o.handshakeAt) < guard.HandshakeTrips*roundTrip
 }
