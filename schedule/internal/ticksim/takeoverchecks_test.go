@@ -131,9 +131,15 @@ func (s *takeoverScene) compare(plain *takeoverScene, counts takeoverCounts) (vi
 // before the nodes had confirmed it. Random delays decide that race, so the two scenes can differ.
 func (s *takeoverScene) wasCanceledByEdit(tick gocronTick) bool {
 	return slices.ContainsFunc(s.calls, func(c gocronCall) bool {
-		return c.gocronTick == tick && c.led && !c.waited() && errors.Is(c.err, context.Canceled) &&
-			slices.Contains(s.edits, gocronTick{tick.job, c.answered})
+		return c.gocronTick == tick && c.led && !c.waited() && s.wasEdited(c)
 	})
+}
+
+// wasEdited reports whether Update or RemoveJob of its job has canceled the call. After an Update,
+// gocron then skips the job's next tick, however long the call had waited.
+func (s *takeoverScene) wasEdited(call gocronCall) bool {
+	return errors.Is(call.err, context.Canceled) &&
+		slices.Contains(s.edits, gocronTick{call.job, call.answered})
 }
 
 // excuseRepeat returns why the option could not prevent a tick's last run, or "".
@@ -315,7 +321,7 @@ func (s *takeoverScene) excuseLoss(run gocronCall, plain *takeoverScene) string 
 			busyUntil += s.jobs[c.job].takes
 		}
 		switch {
-		case sameJob && errors.Is(c.err, context.Canceled) && tick.at-c.at <= 2*s.jobs[c.job].period:
+		case sameJob && s.wasEdited(c) && tick.at <= c.answered+c.skew+s.jobs[c.job].period:
 			return "gocron skipped it after an Update"
 		case c.waited() && busyUntil >= tick.at:
 			return "an earlier tick was waiting or running late"
