@@ -25,3 +25,17 @@ func (g *Guard) overlap() time.Duration {
 	}
 	return g.extraQuarantine()
 }
+
+// minReplicasWarning returns a warning if Sentinel or a Redis Cluster can promote a Redis replica,
+// and nothing then stops the writes on the old primary. Behind a plain address, only the operator
+// knows whether the setting is needed. Called with g.mu held.
+func (g *Guard) minReplicasWarning(server serverState) string {
+	details := server.backups.withoutBackups(server.details)
+	redialer, ok := g.node.(redisnode.Redialer)
+	failsOver := details.FollowsSlot || ok && !redialer.HasPlainAddress()
+	hasReplicas := details.Replicas > 0 || g.replicas.servers > 1 // also those that are away
+	if failsOver && hasReplicas && details.Role == "master" && details.MinReplicas == 0 {
+		return warnNoMinReplicas
+	}
+	return ""
+}
