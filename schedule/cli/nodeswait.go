@@ -1,0 +1,170 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/diagnosis"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/backend"
+)
+
+// This file is "nodes -wait", the pause between two steps of a rolling restart. A node that has
+// been away lacks the keys of held locks, and clients restore those only while it votes. Once it
+// has voted for MaxTTL, each lock has been renewed there or has ended.
+
+// nodesPollInterval is the time between two checks of the nodes.
+const nodesPollInterval = 500 * time.Millisecond
+
+var errRestartUnsafe = errors.New("do not restart the next node yet")
+
+// checkWait validates -wait. Call it after resolveJoining.
+func (t *tool) checkWait() error {
+	switch {
+	case t.wait == nil:
+		return nil
+	case t.command != "nodes":
+		return fmt.Errorf("%w: -wait is only for the command nodes", errUsage)
+	case *t.wait < 0:
+		return fmt.Errorf("%w: -wait %v: must not be negative", errUsage, *t.wait)
+	case len(t.joining) > 0:
+		return fmt.Errorf("%w: -wait: a joining node never votes; finish the change of the nodes"+
+			" before you restart one", errUsage)
+	}
+	return nil
+}
+
+// awaitNodes is like showNodes, but first waits until every node has voted for MaxTTL. It fails if
+// that takes longer than limit.
+func (t *tool) awaitNodes(ctx context.Context, c *redlock.Client, limit time.Duration) error {
+	watch := &voteWatch{client: c, timeout: t.timeout, since: make(map[int]time.Time)}
+	deadline := time.Now().Add(limit)
+	for {
+		watch.poll(ctx)
+		if ctx.Err() != nil {
+			return fmt.Errorf("interrupted: %w", ctx.Err())
+		}
+		obstacles := watch.obstacles()
+		if len(obstacles) == 0 || !time.Now().Before(deadline) {
+			return errors.Join(t.showNodes(ctx, c, watch.statuses), t.concludeWait(watch, obstacles))
+		}
+		for _, o := range watch.unreported(obstacles) {
+			t.out.text("waiting for %s\n", o.text)
+		}
+		select {
+		case <-time.After(min(nodesPollInterval, time.Until(deadline))):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// concludeWait says that the wait is over, or returns an error that names the obstacles.
+func (t *tool) concludeWait(watch *voteWatch, obstacles []obstacle) error {
+	if len(obstacles) > 0 {
+		var lines strings.Builder
+		for _, o := range obstacles {
+			lines.WriteString("\n  " + o.text)
+		}
+		return fmt.Errorf("%w; after %v, still waiting for:%s", errRestartUnsafe, *t.wait, &lines)
+	}
+	next := "you can restart the next one"
+	if len(watch.statuses) < 3 {
+		next = "but with fewer than three nodes, a restart pauses locks and ticks"
+	}
+	t.out.text("Each node has voted for at least %v; %s.\n", watch.maxTTL(), next)
+	return nil
+}
+
+// An obstacle is why the next restart must wait for a node.
+type obstacle struct {
+	node  int
+	cause string // unlike text, it has no countdown
+	text  string // the node's name, and the reason
+}
+
+// A voteWatch knows for how long each node has voted without a break.
+type voteWatch struct {
+	client   *redlock.Client
+	timeout  time.Duration        // for one node
+	statuses []redlock.NodeStatus // of the last poll
+	polledAt time.Time            // when that poll began
+	since    map[int]time.Time    // by the local clock, for each node that votes
+	reported map[int]string       // the last cause that unreported has returned for each node
+}
+
+// poll reads the state of the nodes. Only the first poll takes a node's word for how long it has
+// voted: a node that returns from a partition has an old record too.
+func (w *voteWatch) poll(ctx context.Context) {
+	first := w.statuses == nil
+	w.polledAt = time.Now()
+	w.statuses = w.client.Nodes(ctx)
+	for i, n := range w.statuses {
+		if n.Err != nil {
+			delete(w.since, i)
+			continue
+		}
+		start, known := w.recordedStart(ctx, i)
+		since, wasVoting := w.since[i]
+		if !wasVoting && !(first && known) {
+			since = time.Now()
+		}
+		if start.After(since) {
+			since = start
+		}
+		w.since[i] = since
+	}
+}
+
+// recordedStart returns the earliest local time from which a node can have voted. known is false if
+// the node may have begun later: it has no restart guard, or an operator has admitted it.
+func (w *voteWatch) recordedStart(ctx context.Context, node int) (start time.Time, known bool) {
+	n, engine := w.statuses[node], backend.Open(w.client).Engine
+	if !n.VotesFrom.IsZero() {
+		start = n.VotesFrom.Add(-n.ClockOffset)
+	}
+	// With TrustAOF, VotesFrom outlasts a restart, although the keys may have expired meanwhile.
+	ctx, cancel := context.WithTimeout(ctx, w.timeout)
+	defer cancel()
+	server, err := engine.Node(node).Describe(ctx)
+	if uptime, ok := redisnode.Uptime(server.Info); ok && time.Since(start) > uptime {
+		start = time.Now().Add(-uptime)
+	}
+	return start, err == nil && !n.GuardOff && !n.VotesFrom.IsZero()
+}
+
+// maxTTL returns the largest MaxTTL that a node has stored, or else the default.
+func (w *voteWatch) maxTTL() time.Duration {
+	return cmp.Or(largestMaxTTL(w.statuses), redlock.DefaultTTL)
+}
+
+// obstacles returns one entry for each node that had not voted for MaxTTL at the last poll.
+func (w *voteWatch) obstacles() (all []obstacle) {
+	for i, n := range w.statuses {
+		name := printable(n.Node) + ": "
+		if n.Err != nil {
+			all = append(all, obstacle{i, diagnosis.Of(n.Err).Cause, name + printable(briefReason(n.Err))})
+		} else if left := w.maxTTL() - w.polledAt.Sub(w.since[i]); left > 0 {
+			const cause = "votes, but clients may still be restoring their locks on it"
+			all = append(all, obstacle{i, cause, name + cause + ", for another " + roundLeft(left)})
+		}
+	}
+	return all
+}
+
+// unreported returns the obstacles whose causes have changed since its last call.
+func (w *voteWatch) unreported(obstacles []obstacle) (changed []obstacle) {
+	causes := make(map[int]string)
+	for _, o := range obstacles {
+		if cause, ok := w.reported[o.node]; !ok || cause != o.cause {
+			changed = append(changed, o)
+		}
+		causes[o.node] = o.cause
+	}
+	w.reported = causes
+	return changed
+}

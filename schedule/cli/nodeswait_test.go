@@ -1,0 +1,160 @@
+package cli
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/sealed"
+	"github.com/quorumlock/quorumlock/internal/testing/realclient"
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// A rollout has nodes that have voted for a while, and a service's client of them.
+type rollout struct {
+	*stage
+	client *redlock.Client
+}
+
+func withRollout(t *testing.T, nodes int, ttl time.Duration, test func(rollout)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newStage(t, nodes)
+		cfg, _ := s.wire(redlock.Config{TTL: ttl, Logger: slog.New(slog.DiscardHandler)})
+		client := realclient.Connect(t, cfg)
+		time.Sleep(3 * ttl)
+		test(rollout{s, client})
+	})
+}
+
+// wait runs nodes -wait, and checks that it takes as long as wanted, or up to a second longer.
+func (r rollout) wait(ctx context.Context, want time.Duration, args ...string) result {
+	r.Helper()
+	connect := func(cfg redlock.Config) (*redlock.Client, error) {
+		cfg.Addrs = nil
+		cfg, _ = r.wire(cfg)
+		sealed.Open(&cfg).ReadOnly = true
+		return redlock.New(cfg)
+	}
+	var out, errs strings.Builder
+	args = append([]string{"-addrs", "127.0.0.1:1", "nodes", "-wait"}, args...)
+	began := time.Now()
+	status := runWith(ctx, connect, args, &out, &errs)
+	if took := time.Since(began); took < want || took > want+time.Second {
+		r.Errorf("the command took %v, want %v\n%s%s", took, want, &out, &errs)
+	}
+	return result{status, out.String(), errs.String()}
+}
+
+// restart restarts a node without its data, and lets the service begin its quarantine.
+func (r rollout) restart(node int) {
+	r.nodes[node].RestartEmpty()
+	r.client.Nodes(r.Context())
+}
+
+func TestWaitEndsAtOnceIfAllNodesHaveLongVoted(t *testing.T) {
+	withRollout(t, 3, redlock.DefaultTTL, func(r rollout) {
+		got := r.wait(r.Context(), 0, "0s")
+		got.want(r.T, exitOK, "3 of 3 nodes vote", "you can restart the next one")
+		got.lacks(r.T, "waiting")
+	})
+}
+
+func TestWaitLastsForTheQuarantineAndAnotherMaxTTL(t *testing.T) {
+	withRollout(t, 3, time.Minute, func(r rollout) {
+		r.restart(1)
+		got := r.wait(r.Context(), 2*time.Minute-time.Millisecond, "1h")
+		got.want(r.T, exitOK, "waiting for 127.0.0.2:6379: not ready for another",
+			"waiting for 127.0.0.2:6379: votes, but", "voted for at least 1m0s")
+		if lines := strings.Count(got.out, "waiting for"); lines != 2 {
+			r.Errorf("got %d lines about the wait, want one for each cause:\n%s", lines, got.out)
+		}
+	})
+}
+
+func TestWaitCountsTheTimeBeforeItsStart(t *testing.T) {
+	withRollout(t, 3, redlock.DefaultTTL, func(r rollout) {
+		r.nodes[1].StepClock(-3 * time.Second)
+		time.Sleep(time.Minute)
+		r.restart(1)
+		time.Sleep(14 * time.Second)
+		r.wait(r.Context(), 6*time.Second-time.Millisecond, "1m").want(r.T, exitOK)
+	})
+}
+
+// The node does not record when the operator has admitted it.
+func TestWaitWatchesAnAdmittedNodeForMaxTTL(t *testing.T) {
+	withRollout(t, 3, redlock.DefaultTTL, func(r rollout) {
+		r.restart(0)
+		r.must(r.client.Admit(r.Context(), r.nodes[0].Name()))
+		r.wait(r.Context(), 10*time.Second, "1m").want(r.T, exitOK)
+	})
+}
+
+func TestWaitWatchesANodeThatReturnsWithoutARestart(t *testing.T) {
+	withRollout(t, 3, redlock.DefaultTTL, func(r rollout) {
+		r.nodes[2].Faults().Down(true)
+		time.AfterFunc(20*time.Second, func() { r.nodes[2].Faults().Down(false) })
+		r.wait(r.Context(), 30*time.Second, "1m").want(r.T, exitOK, "waiting for 127.0.0.3:6379")
+	})
+}
+
+func TestWaitBeginsAgainIfAnotherNodeRestarts(t *testing.T) {
+	withRollout(t, 3, redlock.DefaultTTL, func(r rollout) {
+		r.restart(0)
+		time.AfterFunc(15*time.Second, func() { r.restart(1) })
+		r.wait(r.Context(), 35*time.Second, "1m").want(r.T, exitOK)
+	})
+}
+
+func TestWaitFailsAtItsLimit(t *testing.T) {
+	withRollout(t, 3, redlock.DefaultTTL, func(r rollout) {
+		r.restart(0)
+		r.wait(r.Context(), 3*time.Second, "3s").want(r.T, exitNotReady,
+			"do not restart the next node yet", "quorumlock:   127.0.0.1:6379: not ready for another")
+		got := r.wait(r.Context(), 9*time.Second, "9s", "-json")
+		got.want(r.T, exitNotReady, "127.0.0.1:6379: votes, but clients may still be restoring")
+		if lines := objects(r.T, got.out); len(lines) != 3 {
+			r.Errorf("got %d JSON objects, want one for each node", len(lines))
+		}
+		r.nodes[1].Faults().Down(true)
+		r.nodes[2].Faults().Down(true)
+		r.wait(r.Context(), time.Minute, "1m").want(r.T, exitNoQuorum,
+			"quorumlock:   127.0.0.2:6379: ", "quorumlock:   127.0.0.3:6379: ")
+	})
+}
+
+func TestAnInterruptedWaitFails(t *testing.T) {
+	withRollout(t, 3, redlock.DefaultTTL, func(r rollout) {
+		r.restart(0)
+		ctx, cancel := context.WithTimeout(r.Context(), 2*time.Second)
+		defer cancel()
+		r.wait(ctx, 2*time.Second, "1m").want(r.T, exitOther, "interrupted")
+	})
+}
+
+func TestWaitDoesNotCallTheRestartOfTheOnlyNodeHarmless(t *testing.T) {
+	withRollout(t, 1, redlock.DefaultTTL, func(r rollout) {
+		r.wait(r.Context(), 0, "1m").want(r.T, exitOK, "a restart pauses locks and ticks")
+	})
+}
+
+// Such a node keeps its record and votes at once, but its keys expire while it is away.
+func TestWaitNoticesARestartWithTrustAOF(t *testing.T) {
+	t.Parallel()
+	nodes := redisproc.ForTest(t, 1, redisproc.WithConfig("appendonly yes", "appendfsync always"))
+	cfg := realclient.Config("", time.Hour, nodes.Addrs()...)
+	cfg.TrustAOF = true
+	realclient.Must(t, realclient.Admitted(t, cfg).Close())
+	realclient.Do(t, nodes[0], "HSET", "ql:node", "since", 1000, "from", 2000) // long ago
+	realclient.Must(t, nodes[0].Restart(false))
+	client := realclient.Connect(t, cfg)
+	realclient.Eventually(t, "the node votes", func() error {
+		return client.Nodes(t.Context())[0].Err
+	})
+	call(t, nodes.Addrs(), "nodes", "-wait", "0s").want(t, exitNotReady, "votes, but")
+}
