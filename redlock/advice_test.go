@@ -68,7 +68,7 @@ func TestNoTextAdvisesAdmitDuringAFailover(t *testing.T) {
 			r.primary.ShowReplicas(0, 0)
 			r.wantNoAdmitAdvice(5 * time.Minute) // a failover can take any time
 			r.wantNoAdmitAdviceFromCommand(r.primary)
-			r.wantStop("follow docs/redis.md#removing-redis-replicas")
+			r.wantStop("follow docs/failovers.md#removing-redis-replicas")
 		})
 	})
 }

@@ -23,7 +23,7 @@ func TestPageAndMetricsSayHowAStopEnds(t *testing.T) {
 		a := f.replicaOfAPair()
 		a.Start()
 		page, metrics := status.Page(a.Scheduler), status.Metrics(a.Scheduler)
-		const remedy = "follow docs/redis.md#removing-redis-replicas"
+		const remedy = "follow docs/failovers.md#removing-redis-replicas"
 		const gauge = `quorumlock_node_replica_wait_seconds{server_address="node-0:6379",` +
 			`quorumlock_remedy="`
 		get(f, metrics, "/").lacks("quorumlock_remedy=")
@@ -81,6 +81,6 @@ func TestPageShowsAllRemediesAfterARestartWithoutRedisReplicas(t *testing.T) {
 		f.nodes[0].Restart()
 		f.until("00:02:00")
 		get(f, status.Page(a.Scheduler), "/").says("will not end", "another restart does not help",
-			"TrustReplicas", "then admit the node: follow docs/redis.md#removing-redis-replicas")
+			"TrustReplicas", "then admit the node: follow docs/failovers.md#removing-redis-replicas")
 	})
 }

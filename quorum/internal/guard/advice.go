@@ -10,7 +10,7 @@ import "fmt"
 // operator knows which of the two it is.
 
 // followManual is the remedy after Redis replicas were removed. That section has the conditions.
-const followManual = "follow docs/redis.md#removing-redis-replicas"
+const followManual = "follow docs/failovers.md#removing-redis-replicas"
 
 // afterRemoval is followManual as a sentence.
 const afterRemoval = "If they were removed permanently and no other server is the primary, " +
