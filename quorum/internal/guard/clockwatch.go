@@ -18,12 +18,14 @@ import (
 // own monotonic clock. The node is then quarantined for MaxTTL, and ql:node records this for all
 // clients.
 //
-// If most nodes seem to have stepped together, the local clock is at fault: it stops while a
-// machine is suspended. The nodes then keep voting, and the step is subtracted from the validity of
-// this client's locks.
+// If most nodes seem to have stepped together, the client assumes that its own clock has stopped,
+// as it does while a machine is suspended or a container is frozen. The nodes then keep voting, and
+// the step is subtracted from the validity of this client's locks.
 //
-// A single node is always most nodes. Its step shortens or ends the locks, which is safe. A step
-// goes unnoticed until a client that knew the node contacts it.
+// That is not safe if the nodes' clocks did jump, and a single node is always most nodes. Their
+// keys have then expired early and no quarantine starts, so a rival can take a lock before its
+// holder notices. The guarantees exclude such a jump. Any step goes unnoticed until a client that
+// knew the node contacts it.
 
 var errClockStepped = errors.New("its clock was stepped")
 
