@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/go-co-op/gocron/v2"
+
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
@@ -285,5 +287,52 @@ func TestACatchUpRunYieldsAlsoAfterAReport(t *testing.T) {
 			}
 			time.Sleep(5050 * time.Millisecond)
 		}
+	})
+}
+
+// The source is down from before minute 5 until after minute 10. The claims of minute 10 pause
+// between their tries, so a scan can come first. Its catch-up run must not make that tick skip.
+func TestTheNewestTickRunsBeforeACatchUp(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		d, rows := newDatabase(f), names(10)
+		for _, name := range rows {
+			d.put(Job{Name: name, When: gocron.CronJob("*/5 * * * *", false), Since: time.Now(),
+				Run:     (&replica{fleet: f}).recordingRun(4 * second),
+				Options: []JobOption{WithCatchUp(1, 12*time.Hour)}})
+		}
+		d.start(WithConcurrency(5))
+		d.start(WithConcurrency(5))
+		f.sleepUntil(4 * time.Minute)
+		d.fail(databaseDown)
+		f.sleepUntil(10*time.Minute + 41*second)
+		d.fail(nil)
+		f.sleepUntil(14 * time.Minute)
+		want := []time.Duration{10 * time.Minute, 5 * time.Minute}
+		for _, name := range rows {
+			var got []time.Duration
+			for _, run := range f.record.Runs(name) {
+				got = append(got, run.At.Sub(f.at(0)))
+			}
+			if !slices.Equal(got, want) {
+				f.Errorf("%s: got runs of %v, want %v", name, got, want)
+			}
+		}
+		f.wantReports()
+	})
+}
+
+// An edit gives the row the minute 75, which is before its Since. No replica claims that time.
+func TestACatchUpDoesNotWaitForATimeThatIsNoTick(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		d, catchUp := newDatabase(f), WithCatchUp(1, 12*time.Hour)
+		d.set("0 * * * *", catchUp)
+		d.start(WithConcurrency(5))
+		f.sleepUntil(2 * time.Minute)
+		f.stop(d.replicas)
+		f.sleepUntil(80 * time.Minute)
+		d.set("*/15 * * * *", catchUp)
+		d.start(WithConcurrency(5))
+		f.sleepUntil(82 * time.Minute)
+		f.wantRunsAfter(0, time.Hour)
 	})
 }

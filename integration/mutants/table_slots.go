@@ -57,6 +57,15 @@ var slotMutants = []Mutant{
 		Run:     "^(TestTickWithoutASlotIsReportedOrCaughtUp)$",
 	},
 	{
+		Name:    "catch-up: a stale tick displaces the newest",
+		Rule:    "a catch-up run waits while the newest due tick may still start on time",
+		File:    "schedule/internal/recovery/backlog.go",
+		Old:     "v.awaitsNewestTick()",
+		New:     "false",
+		Package: "./schedule",
+		Run:     "^TestTheNewestTickRunsBeforeACatchUp$",
+	},
+	{
 		Name:    "slots: a catch-up run overtakes a waiting tick",
 		Rule:    "a tick that waits for a slot is not skipped for a run that starts later",
 		File:    "schedule/internal/recovery/slots.go",
