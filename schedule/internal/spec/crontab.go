@@ -3,6 +3,7 @@ package spec
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -58,7 +59,8 @@ func normalizeCrontab(text string, seconds bool) (normal string, warnings []stri
 	if p != nil && p.next(time.Unix(0, 0)).IsZero() {
 		return "", nil, written.reject(noSuchDay, "", gocron.ErrCronJobInvalid)
 	}
-	return normal, append(written.typos(text, seconds), written.warnings(p)...), nil
+	return normal, slices.Concat(written.typos(text, seconds), written.localZoneWarnings(),
+		written.warnings(p, adviceWithRules)), nil
 }
 
 // parses reports whether the fields of a crontab have a valid syntax.
@@ -146,24 +148,27 @@ func splitFields(text string) (fields []string, hasSeconds bool) {
 	return nil, false
 }
 
-// warnings returns a message for each part of the crontab that is valid but probably a mistake.
-func (tab crontab) warnings(p *pattern) (all []string) {
-	if name, _ := tab.zoneName(); name == "Local" {
-		if _, isInterval := tab.every(); !isInterval {
-			all = append(all, tab.zone+" means the scheduler's location, not the"+
-				" machine's time zone")
-		}
+// localZoneWarnings warns of TZ=Local, which a Scheduler reads differently from gocron.
+func (tab crontab) localZoneWarnings() []string {
+	name, _ := tab.zoneName()
+	if _, isInterval := tab.every(); name != "Local" || isInterval {
+		return nil
 	}
+	return []string{tab.zone + " means the scheduler's location, not the machine's time zone"}
+}
+
+// warnings returns a message for each field of the crontab that is valid but probably a mistake.
+func (tab crontab) warnings(p *pattern, write dayAdvice) (all []string) {
 	fields, hasSeconds := splitFields(tab.fields)
 	if fields == nil {
-		return all
+		return nil
 	}
 	fields[weekdayField] = cronFields[weekdayField].abbreviate(fields[weekdayField])
-	misread := cmp.Or(dialectWarning(fields, hasSeconds, p), eitherDayPitfall(p),
-		stepPitfall(fields, p))
+	misread := cmp.Or(dialectWarning(fields, hasSeconds, p, write), eitherDayPitfall(p, write),
+		stepPitfall(fields, p, write))
 	for _, warning := range []string{
-		listPitfall(fields, p), misread, shortMonthPitfall(fields, p), starPitfall(fields, p),
-		unevenStepPitfall(fields, p),
+		listPitfall(fields, p), misread, shortMonthPitfall(fields, p, write),
+		starPitfall(fields, p), unevenStepPitfall(fields, p),
 	} {
 		if warning != "" {
 			all = append(all, fmt.Sprintf("crontab %s %s", safetext.Quoted(tab.fields), warning))

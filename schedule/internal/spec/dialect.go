@@ -100,7 +100,7 @@ func sundayAsZero(part string) string {
 
 // dialectWarning explains how the six fields are interpreted if another dialect would interpret
 // them differently. Otherwise it returns "".
-func dialectWarning(fields []string, hasSeconds bool, p *pattern) string {
+func dialectWarning(fields []string, hasSeconds bool, p *pattern, write dayAdvice) string {
 	day, weekday := fields[dayField], fields[weekdayField]
 	switch {
 	case hasSeconds && looksLikeAWS(fields):
@@ -115,7 +115,7 @@ func dialectWarning(fields []string, hasSeconds bool, p *pattern) string {
 		if hasSeconds {
 			other = "Spring"
 		}
-		return runsOnEitherDay + ". " + other + " needs both to match: " + eitherDayAdvice
+		return runsOnEitherDay + ". " + other + " needs both to match: " + write.eitherDay
 	case hasSeconds && day != "?" && weekday[0] == '*' && stepOf(weekday) > 1:
 		return "counts the step from Sunday, so it runs on " + p.weekdayNames() +
 			". Spring counts from Monday: write the days as names, such as MON,WED,FRI"

@@ -30,30 +30,44 @@ func starPitfall(fields []string, p *pattern) string {
 	return ""
 }
 
-const (
-	runsOnEitherDay = "runs on each day that matches the day of the month or the day of the week"
-	eitherDayAdvice = "write * in one of the two fields. In the other, TUE#2 is the second Tuesday," +
-		" FRIL the last Friday, and 1W and LW the first and last day from Monday to Friday"
-)
+// A dayAdvice says how to write the days that a crontab was probably meant to have.
+type dayAdvice struct{ eitherDay, twiceAMonth, lastDay string }
+
+// adviceWithRules is for a Scheduler, which reads #, L and W.
+var adviceWithRules = dayAdvice{
+	eitherDay: "write * in one of the two fields. In the other, TUE#2 is the second Tuesday," +
+		" FRIL the last Friday, and 1W and LW the first and last day from Monday to Friday",
+	twiceAMonth: "write 1,15 as the day of the month, or MON#1,MON#3 as the day of the week",
+	lastDay:     "write L as the day",
+}
+
+// adviceWithoutRules is for a user's gocron, which rejects #, L and W.
+var adviceWithoutRules = dayAdvice{
+	eitherDay:   "write * in one of the two fields, and let the task check the other",
+	twiceAMonth: "write 1,15 as the day of the month",
+	lastDay:     "use gocron.MonthlyJob with day -1",
+}
+
+const runsOnEitherDay = "runs on each day that matches the day of the month or the day of the week"
 
 // eitherDayPitfall finds "8-14 * TUE" and "2 * TUE", which are often meant as the second Tuesday,
 // and "1 * MON-FRI", which is meant as the first weekday.
-func eitherDayPitfall(p *pattern) string {
+func eitherDayPitfall(p *pattern, write dayAdvice) string {
 	if !p.eitherDay || p.days == setOf(1, 31) && p.weekdays == setOf(0, 6) {
 		return ""
 	}
 	// Two days and one weekday are how cron's manual shows that either field may match.
 	if p.days.hasNeighbors() || p.weekdays.len() > 1 ||
 		p.weekdays != 0 && (p.days.len() != 2 || len(p.dayRules) > 0) {
-		return runsOnEitherDay + ", not only on those that match both: " + eitherDayAdvice
+		return runsOnEitherDay + ", not only on those that match both: " + write.eitherDay
 	}
 	return ""
 }
 
 // stepPitfall finds "*/14" for the day and "MON/2", which are often meant as every other week.
-func stepPitfall(fields []string, p *pattern) string {
-	const advice = ". A crontab cannot count days or weeks across months: for twice a month, write" +
-		" 1,15 as the day of the month, or MON#1,MON#3 as the day of the week"
+func stepPitfall(fields []string, p *pattern, write dayAdvice) string {
+	advice := ". A crontab cannot count days or weeks across months: for twice a month, " +
+		write.twiceAMonth
 	if step := stepOf(fields[dayField]); step >= 7 && step <= 31 {
 		return fmt.Sprintf("does not run every %d days: the step starts again each month, so it runs"+
 			" on day %s", step, joinList(p.days.values(), strconv.Itoa)) + advice
@@ -195,7 +209,7 @@ func repeatPitfall(fields []string, c cronCalendar, now, stop time.Time) string 
 }
 
 // shortMonthPitfall finds day 31 and FRI#5, which are often meant as the last of each month.
-func shortMonthPitfall(fields []string, p *pattern) string {
+func shortMonthPitfall(fields []string, p *pattern, write dayAdvice) string {
 	if p.months == 1<<time.February || strings.ContainsAny(fields[dayField], "/Ll") {
 		return ""
 	}
@@ -204,7 +218,7 @@ func shortMonthPitfall(fields []string, p *pattern) string {
 		days |= 1 << rule.day
 	}
 	if skipped := skippedMonths(days, p.months); skipped != "" {
-		return skipped + ". For the last day of each month, write L as the day"
+		return skipped + ". For the last day of each month, " + write.lastDay
 	}
 	isEarlier := func(r weekdayRule) bool { return r.nth < 5 }
 	if len(p.weekdayRules) > 0 && !slices.ContainsFunc(p.weekdayRules, isEarlier) {

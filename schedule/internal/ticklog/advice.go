@@ -35,6 +35,13 @@ func (a *Adviser) Warn(message, job, advice string) {
 	}
 }
 
+// WarnOfEach is like Warn, but logs the message again for each new advice.
+func (a *Adviser) WarnOfEach(message, job, advice string) {
+	if a.isNew(message, shownName(job)+"\n"+advice) {
+		a.logger.Warn(message, jobAttr(job), "advice", advice)
+	}
+}
+
 func (a *Adviser) isNew(message, job string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

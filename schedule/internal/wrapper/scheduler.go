@@ -133,6 +133,7 @@ func (s *lockedScheduler) add(
 		return nil, err
 	}
 	j.warnOfPlan()
+	j.warnOfSchedule(when)
 	handle := &lockedHandle{Job: j.bound.Handle, job: j}
 	s.monitor.SchedulerMonitor.JobRegistered(handle)
 	if started {

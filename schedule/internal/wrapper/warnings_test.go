@@ -161,3 +161,53 @@ func TestAHugeNameIsShortenedInErrorsAndInTheLog(t *testing.T) {
 		}
 	})
 }
+
+// The advice must not name #, L or W, which gocron rejects.
+func TestALikelyMistakeInAScheduleWarnsOnce(t *testing.T) {
+	t.Parallel()
+	cron := func(text string) gocron.JobDefinition { return gocron.CronJob(text, true) }
+	nine := gocron.NewAtTimes(gocron.NewAtTime(9, 0, 0))
+	for want, when := range map[string]gocron.JobDefinition{
+		"is read with seconds first":    cron("0/15 * * * ? *"),
+		"Quartz and AWS count Sunday":   cron("0 0 9 ? * 2"),
+		"60 times in a row":             cron("* */2 * * *"),
+		"has a space next to a comma":   cron("0 9, 18 * * *"),
+		"runs every second":             cron("@every 10ms"),
+		"let the task check the other":  cron("0 9 8-14 * TUE"),
+		`1,15 as the day of the month"`: cron("0 9 */14 * *"),
+		"gocron.MonthlyJob with day -1": cron("0 9 31 * *"),
+		"when the clocks go back":       cron("CRON_TZ=Europe/Berlin 0,30 2 * * *"),
+		"choose day -1":                 gocron.MonthlyJob(1, gocron.NewDaysOfTheMonth(31), nine),
+	} {
+		t.Run(want, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				p := f.program("a")
+				_, err := p.Update(p.add(when, 0).ID(), when, emptyTask(), gocron.WithName("job"))
+				f.Must(err)
+				p.wantOnly("WARN", want)
+			})
+		})
+	}
+}
+
+func TestAnUpdateToAnotherMistakeWarnsAgain(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a")
+		job := p.add(gocron.CronJob("CRON_TZ=Local 0 9 * * MON-FRI", false), 0)
+		p.wantNoWarning()
+		for _, text := range []string{"* 9 * * *", "*/45 * * * *"} {
+			_, err := p.Update(job.ID(), gocron.CronJob(text, false), emptyTask(), gocron.WithName("job"))
+			f.Must(err)
+			p.wantWarning(text)
+		}
+	})
+}
+
+func TestANameWithAStrayCharacterWarns(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a")
+		_, err := p.NewJob(lockertest.EveryHour(), emptyTask(), gocron.WithName("report "))
+		f.Must(err)
+		p.wantOnly("WARN", "ends with a space")
+	})
+}
