@@ -10,10 +10,14 @@ import (
 // Shutdown stops the scheduler. Other replicas run the ticks that this one has not taken yet. The
 // client stays open.
 //
-// Runs in progress may finish until ctx ends. Shutdown then cancels their contexts and returns
-// within a second, with an error that names their jobs and matches the error of ctx. A run that
-// ignores its context continues and keeps its run lock. If a run calls Shutdown itself, that call
-// waits until ctx ends.
+// Calls of a job that are in progress may finish until ctx ends. Shutdown then cancels their
+// contexts and returns within a second, with an error that names their jobs and matches the error
+// of ctx. A run that ignores its context continues and keeps its run lock. If a run calls Shutdown
+// itself, that call waits until ctx ends.
+//
+// Shutdown starts no retry of [WithRetry], so it ends a run in its backoff at once. If an
+// interrupted run has an error, its tick has failed, and Observer.Missed is not called. To start
+// such a tick again, use [WithAttempts].
 //
 // If this replica has begun to record a tick, Shutdown waits for the nodes even after ctx has ended.
 // That can take a few seconds if they are slow or silent.
