@@ -73,10 +73,11 @@ func (s *service) reportJob(r report) schedule.Job {
 	return schedule.Job{
 		Name: r.job, When: gocron.CronJob(r.crontab, false), Since: r.since,
 		Run: func(ctx context.Context, t schedule.Tick) error {
-			return send(ctx, s.db, t, r.customer, r.title)
+			return send(ctx, s.db, t, r.customer, r.title, t.Key())
 		},
 		Options: []schedule.JobOption{schedule.WithZone(zone), schedule.WithSpread(time.Minute),
-			schedule.WithCatchUp(1, 12*time.Hour), schedule.WithTimeout(time.Minute)},
+			schedule.WithCatchUp(1, 12*time.Hour), schedule.WithCatchUpAfterRestart(),
+			schedule.WithAttempts(3), schedule.WithTimeout(time.Minute)},
 	}
 }
 
@@ -113,7 +114,7 @@ func reminderJob(r reminder) schedule.Job {
 // remind sends a reminder, and deletes it unless the customer has moved it meanwhile.
 func (r reminder) remind(ctx context.Context, t schedule.Tick) error {
 	tx := sqlcheckpoint.Tx(ctx)
-	if err := send(ctx, tx, t, r.customer, r.title); err != nil {
+	if err := send(ctx, tx, t, r.customer, r.title, ""); err != nil {
 		return err
 	}
 	_, err := tx.ExecContext(ctx, `DELETE FROM reminders WHERE job = $1 AND due = $2`, r.job, r.due)
@@ -125,11 +126,12 @@ type executor interface {
 	ExecContext(ctx context.Context, statement string, args ...any) (sql.Result, error)
 }
 
-// send puts a message into a customer's inbox.
-func send(ctx context.Context, db executor, t schedule.Tick, customer, title string) error {
+// send puts a message into a customer's inbox, unless one with its key is there. "" is no key.
+func send(ctx context.Context, db executor, t schedule.Tick, customer, title, key string) error {
 	slog.Info("reports: sending", "job", t.Job, "tick", t.At, "attempt", t.Attempt)
-	_, err := db.ExecContext(ctx, `INSERT INTO inbox (customer, job, tick, title)
-		VALUES ($1, $2, $3, $4)`, customer, t.Job, t.At, title)
+	_, err := db.ExecContext(ctx, `INSERT INTO inbox (customer, job, tick, title, key)
+		VALUES ($1, $2, $3, $4, nullif($5, '')) ON CONFLICT DO NOTHING`,
+		customer, t.Job, t.At, title, key)
 	return err
 }
 

@@ -60,7 +60,7 @@ func newScene(t *testing.T) *scene {
 	s.check(err)
 	_, err = s.db.Exec(string(schema))
 	s.check(err)
-	s.binary, s.group = replicaproc.Build(t, "."), replicaproc.ForTest[line](t, s.record)
+	s.binary, s.group = replicaproc.Build(t, "."), replicaproc.ForTest[line](t, s.committed)
 	s.group.Decode = func(from *replica, text []byte) (line, error) {
 		l := line{from: from, text: string(text)}
 		err := json.Unmarshal(text, &l)

@@ -16,12 +16,13 @@ CREATE TABLE reminders (
     due      timestamptz NOT NULL
 );
 
--- The inbox stands in for email. No tick writes twice, so it needs no unique key.
+-- The inbox stands in for email.
 CREATE TABLE inbox (
     customer text NOT NULL,
     job      text NOT NULL,
     tick     timestamptz NOT NULL,
-    title    text NOT NULL
+    title    text NOT NULL,
+    key      text UNIQUE -- of a report's tick, which can run again; a reminder commits only once
 );
 CREATE INDEX ON inbox (customer, tick);
 
