@@ -21,6 +21,10 @@ func (s *service) routes() http.Handler {
 	mux.Handle("PUT /customers/{customer}/reminders/{name}", api(s.putReminder))
 	mux.Handle("DELETE /customers/{customer}/reports/{name}", api(s.deleteReport))
 	mux.Handle("DELETE /customers/{customer}/reminders/{name}", api(s.deleteReminder))
+	mux.Handle("PUT /customers/{customer}/reports/{name}/pause", api(s.pauseReport))
+	mux.Handle("DELETE /customers/{customer}/reports/{name}/pause", api(s.resumeReport))
+	mux.Handle("POST /customers/{customer}/reports/{name}/runs", api(s.runNow))
+	mux.Handle("GET /customers/{customer}/reports/{name}/runs/last", api(s.lastRun))
 	mux.Handle("GET /customers/{customer}/inbox", api(s.inbox))
 
 	// These are for operators only: they show the jobs of all customers.

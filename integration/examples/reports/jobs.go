@@ -40,7 +40,7 @@ type report struct {
 
 func (s *service) reports(ctx context.Context, names ...string) (jobs []schedule.Job, err error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT job, customer, title, crontab, zone, since
-		FROM reports WHERE $1 OR job = ANY($2)`, len(names) == 0, names)
+		FROM reports WHERE NOT paused AND ($1 OR job = ANY($2))`, len(names) == 0, names)
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,8 @@ CREATE TABLE reports (
     title    text NOT NULL,
     crontab  text NOT NULL,
     zone     text NOT NULL,
-    since    timestamptz NOT NULL DEFAULT now() -- when crontab or zone last changed
+    paused   boolean NOT NULL DEFAULT false,
+    since    timestamptz NOT NULL DEFAULT now() -- when crontab, zone or paused last changed
 );
 
 CREATE TABLE reminders (
