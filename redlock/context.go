@@ -49,9 +49,9 @@ func (c *lockContext) String() string { return fmt.Sprintf("context of lock %q",
 // Context returns a context that ends when the lock is lost or released, or when the client is
 // closed; context.Cause then matches ErrLost, ErrNotHeld or ErrClosed.
 //
-// It carries the values of the context passed to TryLock, Lock or Resume, but does not end with that
-// context. So work that obeys only this context outlasts its caller's deadline, or a shutdown. Do
-// and TryDo pass a context that ends with both. Without them, derive one:
+// It carries the values of the context passed to TryLock, Lock or Resume, but does not end with
+// that context. So work that obeys only the lock's context outlasts its caller's deadline, or a
+// shutdown. Do and TryDo pass a context that ends with both. Without them, derive one:
 //
 //	work, cancel := context.WithCancel(lock.Context())
 //	defer cancel()
