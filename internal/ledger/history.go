@@ -24,7 +24,7 @@ type JobHistory struct {
 	Former     []script.FormerSchedule // newest first
 	Pruned     []PrunedSpan            // only in the read of a job's status
 	PrunedUpTo time.Time               // see Snapshot.PrunedUpTo
-	SpansSince time.Time               // Pruned may lack earlier ticks; see spansSince
+	spansSince script.SpansSince
 
 	ExactlyOnce bool // the job has a checkpoint
 	Owed        Owed
@@ -76,7 +76,7 @@ func mergeRecords(jobs []*script.Job, newest int, requested []int64) JobHistory 
 		Waiting:      m.stillWaiting(snapshot.Waiting()),
 		BlockedUntil: snapshot.BlockedUntil(),
 		PrunedUpTo:   snapshot.PrunedUpTo(),
-		SpansSince:   timeOf(snapshot.majority(spansSince)),
+		spansSince:   snapshot.spansSince(),
 		ReadAt:       timeOf(m.now()),
 		HasRunLock:   len(m.runningTicks) > 0,
 		partial:      m.newPartialRead(snapshot),

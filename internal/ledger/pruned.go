@@ -42,14 +42,27 @@ func (m *merger) prunedSpans(listed []TickStatus, drop script.Control) []PrunedS
 	return byNode[len(byNode)/2]
 }
 
-// spansSince returns the earliest end of a node's spans, in ms, if others may have been displaced.
-// Those ended earlier still. Otherwise it returns 0.
-func spansSince(j *script.Job) int64 {
-	if len(j.Pruned) < script.MaxSpans {
-		return 0
+// spansSince returns the times from which a majority of the nodes has displaced no span.
+func (r Snapshot) spansSince() script.SpansSince {
+	return script.SpansSince{
+		Miss: r.majority(func(j *script.Job) int64 { return j.SpansSince.Miss }),
+		Lost: r.majority(func(j *script.Job) int64 { return j.SpansSince.Lost }),
+		Fail: r.majority(func(j *script.Job) int64 { return j.SpansSince.Fail }),
 	}
-	byEnd := func(a, b script.PrunedSpan) int { return cmp.Compare(a.Last, b.Last) }
-	return slices.MinFunc(j.Pruned, byEnd).Last
+}
+
+// SpansSince returns the time from which Pruned counts each pruned tick with a status. It is zero
+// for a status that has no spans.
+func (h JobHistory) SpansSince(status Status) time.Time {
+	switch status {
+	case StatusMissed:
+		return timeOf(h.spansSince.Miss)
+	case StatusLost:
+		return timeOf(h.spansSince.Lost)
+	case StatusFailed:
+		return timeOf(h.spansSince.Fail)
+	}
+	return time.Time{}
 }
 
 // countAboutToPrune counts the nodes without spans that still have a missed, lost or failed tick

@@ -91,7 +91,9 @@ type Job struct {
 
 	Conflict ScheduleConflict
 	Former   []FormerSchedule // newest first
-	Pruned   []PrunedSpan
+
+	Pruned     []PrunedSpan
+	SpansSince SpansSince
 }
 
 // jobHeadTexts is how many strings ticks.lua returns for every job. Groups of three follow them.
@@ -159,6 +161,7 @@ func (j *Job) parseGroup(label, first, second string) error {
 		j.Ticks[len(j.Ticks)-1].Retry = new(parseRetry(first))
 	case "pruned":
 		j.Pruned = parsePruned(first)
+		j.SpansSince = parseSpansSince(first, j.Pruned)
 	case "conflict":
 		j.Conflict = parseConflict(first)
 	case "past":

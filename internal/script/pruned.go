@@ -1,8 +1,10 @@
 package script
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -23,8 +25,8 @@ var (
 		shape{keys: 1, args: 2, ownKeys: 1, ownArgs: 2})
 )
 
-// MaxSpans is how many spans a node keeps of a job. One more displaces the one that ended first.
-const MaxSpans = 8
+// maxSpans is how many spans a node keeps of a job. One more displaces the one that ended first.
+const maxSpans = 8
 
 // A PrunedSpan counts ticks that did not succeed and have no record; see pruned.lua.
 type PrunedSpan struct {
@@ -39,7 +41,7 @@ func (s PrunedSpan) String() string {
 	return fmt.Sprintf("%s %d %d %d %s", s.Kind, s.Count, s.First, s.Last, s.Cause)
 }
 
-// parsePruned parses the field pruned. It skips damaged lines.
+// parsePruned returns the spans of the field pruned. It skips other lines.
 func parsePruned(text string) (spans []PrunedSpan) {
 	for line := range strings.SplitSeq(text, "\n") {
 		var n [3]int64
@@ -48,4 +50,20 @@ func parsePruned(text string) (spans []PrunedSpan) {
 		}
 	}
 	return spans
+}
+
+// SpansSince has a time for each kind of span, in ms, from which none was displaced.
+type SpansSince struct{ Miss, Lost, Fail int64 }
+
+// parseSpansSince parses the last line of the field pruned, like parseSince in pruned.lua.
+func parseSpansSince(text string, spans []PrunedSpan) (s SpansSince) {
+	if len(spans) < maxSpans {
+		return s
+	}
+	line := text[strings.LastIndexByte(text, '\n')+1:]
+	if _, err := fmt.Sscanf(line, "since:%d,%d,%d", &s.Miss, &s.Lost, &s.Fail); err == nil {
+		return s
+	}
+	first := slices.MinFunc(spans, func(a, b PrunedSpan) int { return cmp.Compare(a.Last, b.Last) })
+	return SpansSince{first.Last, first.Last, first.Last}
 }

@@ -7,7 +7,29 @@
 -- The field pruned has a line for each span of such ticks, in the order of their creation: miss,
 -- lost or fail; the count; the first and the last scheduled time, ms; and the cause. That is the
 -- number of a ledger.Cause, or the first line of an error, or empty.
+--
+-- A full list ends with the line 'since:MISS,LOST,FAIL'. It has a time for each kind, ms, from
+-- which no span of that kind was displaced. Earlier versions ignore that line, and drop it when
+-- they write.
 local maxSpans, spanGap = 8, 600000
+
+-- firstToEnd returns the index of the span that ends first.
+local function firstToEnd(spans)
+  local first = 1
+  for i, s in ipairs(spans) do
+    if s.last < spans[first].last then first = i end
+  end
+  return first
+end
+
+-- parseSince returns the times of the last line by kind. A full list without that line may have
+-- lost any span that ended before its own.
+local function parseSince(text, spans)
+  local miss, lost, fail = string.match(text or '', '\nsince:(%d+),(%d+),(%d+)$')
+  if miss then return {miss = tonumber(miss), lost = tonumber(lost), fail = tonumber(fail)} end
+  local since = #spans >= maxSpans and spans[firstToEnd(spans)].last or 0
+  return {miss = since, lost = since, fail = since}
+end
 
 local function parseSpans(text)
   local spans, line = {}, '(%a+) (%d+) (%d+) (%d+) ([^\n]*)'
@@ -15,6 +37,7 @@ local function parseSpans(text)
     spans[#spans + 1] = {kind = kind, n = tonumber(n), first = tonumber(first),
       last = tonumber(last), cause = cause}
   end
+  spans.since = parseSince(text, spans)
   return spans
 end
 
@@ -23,12 +46,16 @@ local function formatSpans(spans)
   for i, s in ipairs(spans) do
     lines[i] = s.kind .. string.format(' %.0f %.0f %.0f ', s.n, s.first, s.last) .. s.cause
   end
+  if #spans >= maxSpans then
+    local since = spans.since
+    lines[#lines + 1] = string.format('since:%.0f,%.0f,%.0f', since.miss, since.lost, since.fail)
+  end
   return table.concat(lines, '\n')
 end
 
 -- addSpan joins new to a span with the same cause, if at most spanGap or the job's interval lies
 -- between them. Errors that differ in each run share a span, so that they push out no others.
--- A span too many displaces the one that ended first, so all ticks after the earliest end count.
+-- A span too many displaces the one that ended first.
 local function addSpan(spans, new, interval)
   local gap, near = math.max(interval, spanGap), 0
   for _, s in ipairs(spans) do
@@ -43,11 +70,8 @@ local function addSpan(spans, new, interval)
   if near >= 3 then new.cause = '' end
   spans[#spans + 1] = new
   if #spans <= maxSpans then return end
-  local oldest = 1
-  for i, s in ipairs(spans) do
-    if s.last < spans[oldest].last then oldest = i end
-  end
-  table.remove(spans, oldest)
+  local displaced = table.remove(spans, firstToEnd(spans))
+  spans.since[displaced.kind] = math.max(spans.since[displaced.kind] or 0, displaced.last + 1)
 end
 
 -- failureOf returns a span of one tick, or nil if the tick does not count. stored holds its record

@@ -2,6 +2,7 @@ package nodetest
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/script"
@@ -42,6 +43,28 @@ var prunedCases = []testCase{
 		count("miss 1 700000 700000 1")
 		f.wantPruned("[miss 7 1 7 1 miss 1 700000 700000 1]")
 	}},
+	{"a full list says since when each kind is complete", func(f *fixture) {
+		count := func(kind string, at int) {
+			line := fmt.Sprintf("%s 1 %d %[2]d ", kind, at*1_000_000)
+			f.parsed(Command(script.Unrecorded, f.keys.Hash, line, 1), script.ParseCommit, script.Done)
+		}
+		f.storeOutcomes()
+		count(script.StateMiss, 1)
+		for at := 2; at <= 8; at++ {
+			count(script.OutcomeLost, at)
+		}
+		f.wantSpansSince(script.SpansSince{})
+		count(script.OutcomeLost, 9)
+		count(script.OutcomeLost, 10)
+		f.wantSpansSince(script.SpansSince{Miss: 1_000_001, Lost: 2_000_001})
+
+		// An earlier version writes the list without its last line.
+		old := "miss 1 5 5 " + strings.Repeat("\nlost 1 7 7 ", 7)
+		f.Data.SetHash(f.keys.Hash, map[string]string{"pruned": old}, time.Hour)
+		f.wantSpansSince(script.SpansSince{Miss: 5, Lost: 5, Fail: 5})
+		count(script.OutcomeLost, 11)
+		f.wantSpansSince(script.SpansSince{Miss: 6, Lost: 5, Fail: 5})
+	}},
 	{"a hold keeps and lists ticks until it expires", func(f *fixture) {
 		hold := func(at, ttl int) {
 			f.parsed(Command(script.Hold, f.keys.Hash, at, at, ttl), script.ParseCommit, script.Done)
@@ -70,5 +93,13 @@ func (f *fixture) wantPruned(want string) {
 	job, err := script.ParseTicks(f.text(ticksWith(f.keys, 8, "results")))
 	if got := fmt.Sprint(job.Pruned); err != nil || got != want {
 		f.Errorf("got the spans %s, %v; want %s", got, err, want)
+	}
+}
+
+func (f *fixture) wantSpansSince(want script.SpansSince) {
+	f.Helper()
+	job, err := script.ParseTicks(f.text(ticksWith(f.keys, 8, "results")))
+	if err != nil || job.SpansSince != want {
+		f.Errorf("got spans since %+v, %v; want %+v", job.SpansSince, err, want)
 	}
 }
