@@ -15,6 +15,7 @@ import (
 //
 // If a source has more than 100 rows, at most 100 have gauges of their own: first rows that owe
 // ticks, then rows that fail, have different schedules, have run for ten minutes, or are paused.
+// One-time jobs that are not rows have such a limit of their own.
 //
 // A scrape waits at most five seconds for the nodes. While no majority answers, it succeeds within
 // one second, and the job metrics keep their last values. Unknown values are omitted.

@@ -136,6 +136,28 @@ func TestTheRowThatHasOwedLongestKeepsItsSeries(t *testing.T) {
 	})
 }
 
+func TestOneTimeJobsOfAddAreLimitedApartFromRows(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1", withRows(new(atomic.Bool), row("a-row", nightly, takes(0, nil))))
+		remind := func(name string, after time.Duration, run task) {
+			when := gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(time.Now().Add(after)))
+			_, err := a.Add(name, when, run)
+			must(f, err)
+		}
+		remind("hangs", time.Minute, hangsAfter(0))
+		for i := range 99 {
+			remind(fmt.Sprint("waits-", i), time.Hour, takes(0, nil))
+		}
+		a.Start()
+		f.until("00:12:00")
+		metrics := status.Metrics(a.Scheduler)
+		get(f, metrics, "/").has(sample("running", "waits-0", 0))
+		remind("waits-99", time.Hour, takes(0, nil))
+		get(f, metrics, "/").has(sample("running", "hangs", 1), sample("running", "a-row", 0)).
+			lacks("waits-")
+	})
+}
+
 func TestAnInvalidRowIsFoundByNameAndTagWithTheReasonOfItsSource(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		rows := []schedule.Job{row("valid", nightly, takes(0, nil))}

@@ -16,6 +16,7 @@ func (NoJobs) SetBackFrom() time.Time                   { return time.Time{} }
 func (NoJobs) LocalNames() []string                     { return nil }
 func (NoJobs) MayOverlap(string) bool                   { return false }
 func (NoJobs) Job(string) (Job, bool)                   { return Job{}, false }
+func (NoJobs) IsOneTime(string) bool                    { return false }
 func (NoJobs) Obstacles(string) Obstacles               { return Obstacles{} }
 func (NoJobs) QuorumFailure(string) claim.QuorumFailure { return claim.QuorumFailure{} }
 func (NoJobs) Timeout(string) time.Duration             { return 0 }
