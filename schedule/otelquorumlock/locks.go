@@ -32,7 +32,7 @@ func newLockMetrics(in *instruments) lockMetrics {
 		held: in.upDownCounter("quorumlock.lock.held", "{lock}",
 			"Locks that this process has acquired and still holds."),
 		failedUnlocks: in.counter("quorumlock.lock.unlock.failed", "{lock}",
-			"Locks whose release too few nodes confirmed."),
+			"Locks whose release too few nodes confirmed. Others may have to wait for their TTL."),
 	}
 }
 

@@ -23,14 +23,20 @@ type nodeMetrics struct {
 
 func newNodeMetrics(in *instruments) nodeMetrics {
 	return nodeMetrics{
-		votes:   in.gauge("quorumlock.node.votes", "{vote}", "1 if the node votes, 0 if not."),
-		latency: in.gauge("quorumlock.node.latency", "s", "Duration of a round trip to the node."),
-		offset:  in.gauge("quorumlock.node.clock.offset", "s", "The node's clock minus this machine's."),
-		joining: in.gauge("quorumlock.node.joining", "{node}", "1 if the node is joining, 0 if not."),
+		votes: in.gauge("quorumlock.node.votes", "{vote}",
+			"1 if the node votes, else 0. A node that refuses writes does not vote."),
+		latency: in.gauge("quorumlock.node.latency", "s",
+			"Round-trip time of one request to the node."),
+		offset: in.gauge("quorumlock.node.clock.offset", "s",
+			"The node's clock minus this machine's clock."),
+		joining: in.gauge("quorumlock.node.joining", "{node}",
+			"1 if the node is in Config.Joining, else 0. A joining node has no other metric, so"+
+				" it raises no alert."),
 		replicaWait: in.gauge("quorumlock.node.replica_wait", "s",
-			"Time until a node votes without its missing Redis replicas, 0 if that needs an operator."),
+			"Time until a node that is missing Redis replicas votes without them, or 0 if that"+
+				" needs an operator. Other nodes have no sample."),
 		unsafeList: in.gauge("quorumlock.unsafe_node_list", "{list}",
-			"1 if the named client has an unsafe list of nodes, 0 if no client has."),
+			"1 if the named client has an unsafe list of nodes, else 0."),
 		quorumSize: in.gauge("quorumlock.quorum.size", "{vote}", "Votes that a lock or a tick needs."),
 	}
 }

@@ -21,12 +21,12 @@ type owedMetrics struct {
 func newOwedMetrics(in *instruments) owedMetrics {
 	return owedMetrics{
 		ticks: in.gauge("quorumlock.job.owed.ticks", "{tick}",
-			"Due ticks that have not committed, counted up to 1000."),
+			"Due ticks of WithExactlyOnce that have not committed, counted up to 1000."),
 		since: in.gauge("quorumlock.job.owed.time", "s",
 			"Unix time at which the oldest owed tick became due."),
 		lastError: in.gauge("quorumlock.job.owed.error", "{error}",
-			"1 if the oldest owed tick had an error. error.type is run, database, source or"+
-				" nodes. The span has the text of a job's error."),
+			"1 if the oldest owed tick had an error. error_type is run, database, source or"+
+				" nodes. The status page has the text."),
 	}
 }
 

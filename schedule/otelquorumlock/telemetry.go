@@ -57,6 +57,9 @@ func New(opts ...Option) (*Telemetry, error) {
 }
 
 // instruments creates instruments and collects the meter's errors, so that New checks them once.
+//
+// If promquorumlock has a metric of the same name, the description must equal its help text. A
+// Prometheus registry that gets two texts for one name fails the whole scrape.
 type instruments struct {
 	meter metric.Meter
 	errs  []error
