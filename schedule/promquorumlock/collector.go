@@ -20,12 +20,16 @@ import (
 // effect. A watch sends requests only during a scrape, and ends when its client is closed. Given
 // nil, a Watch method returns an error that matches redlock.ErrInvalid. It has no other error.
 type Collector struct {
-	locks   lockMetrics
-	watches watchList
+	locks        lockMetrics
+	watches      watchList
+	counters     counters
+	labelWarning sync.Once
 }
 
 // New returns a Collector that watches nothing yet.
-func New() *Collector { return &Collector{locks: newLockMetrics()} }
+func New() *Collector {
+	return &Collector{locks: newLockMetrics(), counters: counters{totals: map[seriesKey]float64{}}}
+}
 
 // Watch reports the client's nodes, and whether another client has an unsafe list of nodes. The
 // other Watch methods do that too, so only a client without jobs needs this one.
@@ -42,7 +46,8 @@ func (c *Collector) WatchScheduler(s *schedule.Scheduler) error {
 }
 
 // WatchElector reports the election and the nodes. A closed Elector is reported as not leading, so
-// that the alert NoLeader can fire, until you watch a new one for the same election.
+// that the alert NoLeader can fire, until you watch a new one for the same election. The counter of
+// terms then continues.
 func (c *Collector) WatchElector(e *schedule.Elector) error { return c.watch("WatchElector", e) }
 
 func (c *Collector) watch(method string, subject any) error {
@@ -50,7 +55,7 @@ func (c *Collector) watch(method string, subject any) error {
 	if err != nil {
 		return fmt.Errorf("promquorumlock: %w: %s: %v", redlock.ErrInvalid, method, err)
 	}
-	c.watches.add(watch{source, subject})
+	c.watches.add(watch{source, subject, map[seriesKey]float64{}})
 	return nil
 }
 
@@ -67,6 +72,19 @@ func (c *Collector) Describe(descs chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector. It blocks for at most five seconds, however much is
 // watched.
 func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
+	merged := c.read()
+	probe := &labelProbe{Metric: c.locks.held, warning: &c.labelWarning}
+	metrics <- probe
+	merged.send(metrics, probe)
+	for _, metric := range c.locks.all() {
+		if metric != c.locks.held {
+			metric.Collect(metrics)
+		}
+	}
+}
+
+// read reads all watches at once, and merges their samples.
+func (c *Collector) read() scrape {
 	watches, unlabeled := c.watches.current()
 	readings := make([][]series.Family, len(watches))
 	var reads sync.WaitGroup
@@ -82,11 +100,11 @@ func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
 			quorum = ""
 		}
 		for _, family := range readings[i] {
+			if family.Counter {
+				family = c.counters.count(w, quorum, family)
+			}
 			merged.add(quorum, family)
 		}
 	}
-	merged.send(metrics)
-	for _, metric := range c.locks.all() {
-		metric.Collect(metrics)
-	}
+	return merged
 }

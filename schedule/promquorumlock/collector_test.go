@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net/http"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/go-co-op/gocron/v2"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quorumlock/quorumlock/redlock"
@@ -25,6 +28,7 @@ const (
 	firstVotes = `node_votes{server_address="node-0:6379"}`
 	anyVotes   = "\nquorumlock_node_votes{"
 	leading    = `election_leading{quorumlock_election_name="cron"}`
+	terms      = `election_terms_total{quorumlock_election_name="cron"}`
 )
 
 func ofJob(metric, job string) string {
@@ -84,6 +88,24 @@ func TestALockerHasTheSeriesOfItsHandlerAlsoAfterAReload(t *testing.T) {
 	})
 }
 
+func TestWaitingOneTimeJobsHaveNoSeriesBeyondAHundred(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		s := f.gocron(f.locker(f.client()), "sync")
+		tomorrow := gocron.OneTimeJobStartDateTime(time.Now().Add(24 * time.Hour))
+		remind := func(order int) {
+			_, err := s.NewJob(gocron.OneTimeJob(tomorrow), gocron.NewTask(func() {}),
+				gocron.WithName(fmt.Sprint("remind-", order)))
+			f.must(err)
+		}
+		for order := range 100 {
+			remind(order)
+		}
+		f.scrape().counts("\nquorumlock_job_next_time_seconds{", 101)
+		remind(100)
+		f.scrape().counts("remind-", 0).has(ofJob("running", "sync"), 0)
+	})
+}
+
 func TestAnElectorHasTheSeriesOfItsHandlerAlsoAfterClose(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		client := f.client()
@@ -97,7 +119,30 @@ func TestAnElectorHasTheSeriesOfItsHandlerAlsoAfterClose(t *testing.T) {
 
 		f.elector(client, "cron")
 		f.advance(time.Minute)
-		f.scrape().has(leading, 1).has(`election_terms_total{quorumlock_election_name="cron"}`, 1)
+		f.scrape().has(leading, 1).has(terms, 2)
+	})
+}
+
+func TestTheCounterOfTermsContinuesThroughReloads(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		client := f.client()
+		old := f.elector(client, "cron")
+		f.advance(time.Minute)
+		for won := 1.0; won <= 3; won++ {
+			next := f.elector(client, "cron")
+			f.scrape().has(terms, won)
+			f.must(old.Close())
+			old = next
+			f.advance(time.Minute)
+			f.scrape().has(terms, won+1)
+		}
+
+		// The client of other nodes takes over the series without a label.
+		f.elector(f.clientOf(redlocktest.Start(f.T, 1), ""), "cron")
+		client.Close()
+		f.advance(time.Minute)
+		f.scrape().has(terms, 5)
+		f.scrape().has(terms, 5)
 	})
 }
 
@@ -239,6 +284,52 @@ func TestASecondCollectorNeedsALabel(t *testing.T) {
 		}
 		f.scrape().counts(anyVotes, 6).has(`quorum_size{quorumlock_quorum="orders"}`, 2)
 	})
+}
+
+func TestACollectorForEachClientSeparatesTheLocks(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		f.registry = prometheus.NewPedanticRegistry()
+		var clients []*redlock.Client
+		for _, name := range []string{"orders", "jobs"} {
+			f.metrics = promquorumlock.New()
+			label := prometheus.Labels{"client": name}
+			f.must(prometheus.WrapRegistererWith(label, f.registry).Register(f.metrics))
+			clients = append(clients, f.clientOf(f.nodes, name))
+		}
+		f.must(errors.Join(f.metrics.Watch(clients[1]), f.metrics.Watch(clients[0])))
+		f.lock(clients[0], "order")
+		const orders = `quorumlock_quorum="orders at node-0:6379,node-1:6379,node-2:6379"`
+		f.scrape().has(`lock_held{client="orders",quorumlock_lock_kind="user"}`, 1).
+			has(`lock_held{client="jobs",quorumlock_lock_kind="user"}`, 0).
+			has(`quorum_size{client="jobs"}`, 2).has(`quorum_size{client="jobs",`+orders+"}", 2)
+	})
+}
+
+// The test is not parallel, because it replaces the default logger.
+func TestARegistererThatAddsTheQuorumLabelFailsNoScrape(t *testing.T) {
+	var log strings.Builder
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
+	synctest.Test(t, func(t *testing.T) {
+		f := &fixture{T: t, nodes: redlocktest.Start(t, 1), metrics: promquorumlock.New(),
+			registry: prometheus.NewPedanticRegistry()}
+		label := prometheus.Labels{"quorumlock_quorum": ""}
+		f.must(prometheus.WrapRegistererWith(label, f.registry).Register(f.metrics))
+		f.must(f.metrics.Watch(f.clientOf(f.nodes, "jobs:")))
+		f.scrape()
+		if strings.Contains(log.String(), "promquorumlock: ") {
+			t.Errorf("got a warning with one client: %s", &log)
+		}
+		f.elector(f.clientOf(f.nodes, "leader:"), "cron")
+		const leader = `quorumlock_other_quorum="leader: at node-0:6379"`
+		for range 2 {
+			f.scrape().has(`quorum_size{quorumlock_quorum=""}`, 1).
+				has("quorum_size{"+leader+`,quorumlock_quorum=""}`, 1)
+		}
+	})
+	if got := strings.Count(log.String(), "promquorumlock: "); got != 1 {
+		t.Errorf("got %d warnings, want 1, in\n%s", got, &log)
+	}
 }
 
 func TestNilAndZeroValuesAreRefused(t *testing.T) {

@@ -26,9 +26,10 @@
 // label quorumlock_quorum, which names the client. So the alerts count the votes of each client
 // separately. Watch an Elector's client first, because its alerts use the nodes without that label.
 //
-// The metrics of locks cover all clients together. To separate them, give each client its own
-// Collector, and register each through prometheus.WrapRegistererWith, with a different value of
-// quorumlock_quorum. Use the empty value for the client that has your jobs.
+// The metrics of locks cover all clients together. To separate them, give each client the Locks of
+// its own Collector. Register each Collector through prometheus.WrapRegistererWith, with a label of
+// your own, such as client. Watch everything with only one of them.
 //
-// Do not export otelquorumlock to the same registry, because some metrics have the same names.
+// The Prometheus exporter of otelquorumlock can share the registry. Do not give it the option
+// WithoutScopeInfo: only its scope labels tell some series of the two modules apart.
 package promquorumlock

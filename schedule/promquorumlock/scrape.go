@@ -3,14 +3,12 @@ package promquorumlock
 import (
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quorumlock/quorumlock/schedule/internal/series"
 )
-
-// quorumLabel names a client. The alert rules count the votes for each of its values.
-const quorumLabel = "quorumlock_quorum"
 
 // A scrape merges the samples of all watches, because a registry refuses a series that repeats.
 type scrape map[familyKey]*mergedFamily
@@ -37,30 +35,52 @@ func (s scrape) add(quorum string, family series.Family) {
 }
 
 func (f *mergedFamily) add(sample series.Sample) {
-	key := strings.Join(sample.Labels, "\xff") // valid UTF-8 never has this byte
+	key := joinLabels(sample)
 	if earlier, ok := f.samples[key]; ok {
 		sample.Value = f.Merge(earlier.Value, sample.Value)
 	}
 	f.samples[key] = sample
 }
 
-func (s scrape) send(metrics chan<- prometheus.Metric) {
+// joinLabels joins the values of a sample's labels with a byte that valid UTF-8 never has.
+func joinLabels(sample series.Sample) string { return strings.Join(sample.Labels, "\xff") }
+
+// send sends all samples. The probe must have been sent before.
+func (s scrape) send(metrics chan<- prometheus.Metric, probe *labelProbe) {
 	for key, family := range s {
-		var names, values []string
-		if key.quorum != "" {
-			names = []string{quorumLabel}
-			values = []string{key.quorum}
-		}
-		desc := describe(family.Metric, names...)
-		for _, sample := range family.samples {
-			metric, err := prometheus.NewConstMetric(desc, valueType(family.Metric), sample.Value,
-				slices.Concat(sample.Labels, values)...)
-			if err != nil {
-				metric = prometheus.NewInvalidMetric(desc, err)
-			}
-			metrics <- metric
+		if key.quorum == "" {
+			family.send(metrics)
+		} else {
+			family.sendWithQuorum(metrics, key.quorum, probe)
 		}
 	}
+}
+
+func (f *mergedFamily) send(metrics chan<- prometheus.Metric) {
+	desc := describe(f.Metric)
+	for _, sample := range f.samples {
+		metrics <- f.newMetric(desc, sample)
+	}
+}
+
+func (f *mergedFamily) sendWithQuorum(
+	metrics chan<- prometheus.Metric, quorum string, probe *labelProbe,
+) {
+	desc := sync.OnceValue(func() *prometheus.Desc { return describe(f.Metric, probe.freeLabel()) })
+	for _, sample := range f.samples {
+		metrics <- lazyMetric(func() prometheus.Metric { return f.newMetric(desc(), sample, quorum) })
+	}
+}
+
+func (f *mergedFamily) newMetric(
+	desc *prometheus.Desc, sample series.Sample, moreLabels ...string,
+) prometheus.Metric {
+	metric, err := prometheus.NewConstMetric(desc, valueType(f.Metric), sample.Value,
+		slices.Concat(sample.Labels, moreLabels)...)
+	if err != nil {
+		return prometheus.NewInvalidMetric(desc, err)
+	}
+	return metric
 }
 
 // describe returns the descriptor of a metric. A registry identifies a descriptor by its name and

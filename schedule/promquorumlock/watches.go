@@ -11,7 +11,8 @@ import (
 // A watch is a client, scheduler, locker or elector that the Collector reports.
 type watch struct {
 	series.Source
-	subject any // the pointer that the application has passed
+	subject any                   // the pointer that the application has passed
+	counted map[seriesKey]float64 // the part of each counter that the totals include
 }
 
 // isOver reports whether the Collector can forget the watch. A closed elector stays, because the
@@ -42,9 +43,11 @@ func (l *watchList) add(w watch) {
 	l.all = append(l.all, w)
 }
 
-// current returns the watches that are not over, and forgets the others. It also returns the quorum
-// whose series have no quorumLabel. Some alerts need one, so another quorum stands in for the first
-// while that has no watch.
+// current returns the watches that are not over, and forgets the others.
+//
+// The alerts NoLeader, LeaderIdle and NobodySchedules select the series without quorumLabel, so one
+// quorum must be unlabeled. It is the quorum that was watched first. While all watches of the first
+// quorum are over, it is the quorum of the oldest watch.
 func (l *watchList) current() (watches []watch, unlabeled string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
