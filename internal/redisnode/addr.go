@@ -12,9 +12,12 @@ import (
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
-// SameAddr reports whether two addresses name the same server. It compares their normalized text
-// and does not resolve host names.
+// SameAddr reports whether two addresses name the same server, or the same Sentinel group. It
+// compares their normalized text and does not resolve host names.
 func SameAddr(a, b string) bool {
+	if NamesGroup(a) && NamesGroup(b) {
+		return sameGroup(a, b)
+	}
 	optionsA, _, errA := parseAddr(a)
 	optionsB, _, errB := parseAddr(b)
 	if errA != nil || errB != nil {
@@ -44,12 +47,22 @@ func canonical(addr string) string {
 
 // CheckAddr validates an address without connecting.
 func CheckAddr(addr string) error {
-	_, _, err := parseAddr(addr)
+	_, err := checkedName(addr)
 	return err
 }
 
-// parseAddr returns the go-redis options for an address, and its display name without the password.
-// It ignores white space around the address, which strings.Split leaves in a list.
+// checkedName validates the address of a server or of a group, and returns its display name.
+func checkedName(addr string) (name string, err error) {
+	if NamesGroup(addr) {
+		_, name, err = parseGroup(addr)
+	} else {
+		_, name, err = parseAddr(addr)
+	}
+	return name, err
+}
+
+// parseAddr returns the go-redis options for a server's address, and its display name without the
+// password. It ignores white space around the address, which strings.Split leaves in a list.
 //
 // An error does not quote the address. In a form that is not understood, any part can be a
 // password. So can the whole, if a list was split at a comma in one.
@@ -71,11 +84,11 @@ func parseAddr(addr string) (*redis.Options, string, error) {
 		problem = problemWideList
 	case !strings.ContainsAny(addr, "=/"): // the patterns below are slow on a huge text
 	case sentinelSetting.MatchString(addr):
-		problem = problemSentinel
+		problem = groupForm
 	case urlInList.MatchString(addr):
 		problem = problemList
 	}
-	return nil, "", errors.New("bad address: " + problem)
+	return nil, "", badAddress(addr, problem)
 }
 
 // normalize trims an address, and replaces Valkey's schemes with those of Redis. A node then has a

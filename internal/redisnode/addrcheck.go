@@ -45,6 +45,9 @@ func (p *addrParts) parse(addr string) (options *redis.Options, problem string) 
 		return &redis.Options{Network: "tcp", Addr: addr}, dialProblem(addr)
 	}
 	options, err := redis.ParseURL(addr)
+	if err != nil && secondScheme.MatchString(addr) {
+		return nil, "it has a scheme twice; keep one: rediss:// for TLS, and otherwise redis://"
+	}
 	if err != nil || p.hasIgnoredText(addr) {
 		return nil, p.urlProblem()
 	}
@@ -84,8 +87,6 @@ const (
 		" pass each address separately"
 	problemBrackets = "it has a bracket of a list; remove the brackets and any quotes, and pass" +
 		" each address separately"
-	problemSentinel = "for Sentinel, pass a failover client from redis.NewFailoverClient in" +
-		" Config.Redis; the command needs the primary's address"
 )
 
 // separators are the characters that lists of addresses use, apart from white space.
@@ -110,6 +111,9 @@ var plainCredentials = regexp.MustCompile(`^(:|[\w.%-]+:\d*[^\d\s,;|&/?@])[^@]*$
 // credentialsInPath matches a URL whose password would become a part of the socket's path, because
 // a slash precedes the credentials or is inside the password.
 var credentialsInPath = regexp.MustCompile(`(?i)^unix://(/+[^/?]*:|[^/?@]*:[^/@]*/).*@`)
+
+// secondScheme matches a URL in the place of the host, where a template has expected only a host.
+var secondScheme = regexp.MustCompile(`(?i)^\w+://([^/]*@)?(rediss?|valkeys?|unix|https?)://`)
 
 // sentinelSetting matches the schemes and options with which other libraries select Sentinel.
 var sentinelSetting = regexp.MustCompile(
@@ -312,7 +316,8 @@ func optionRemedy(name string) string {
 	case strings.HasPrefix(name, "ssl_"), strings.HasPrefix(name, "tls_"):
 		return "; for your own certificates, pass a go-redis client with TLSConfig in Config.Redis"
 	case name == "addr":
-		return "; name only one member of a Redis Cluster, and pass independent nodes separately"
+		return "; name only one member of a Redis Cluster, and pass independent nodes separately;" +
+			" for Sentinel, add the option master_name"
 	}
 	return ""
 }
@@ -363,9 +368,13 @@ var (
 // AddrWarnings explains a valid address whose meaning may not be the intended one.
 func AddrWarnings(addr string) (warnings []string) {
 	addr = normalize(addr)
-	parts := splitAddr(addr)
-	options, problem := parts.parse(addr)
-	if problem != "" {
+	server := addr
+	if NamesGroup(addr) {
+		server, _, _ = strings.Cut(addr, "?") // its first sentinel
+	}
+	parts := splitAddr(server)
+	options, problem := parts.parse(server)
+	if problem != "" || !isValid(addr) {
 		return nil
 	}
 	u, err := url.Parse(addr)

@@ -28,7 +28,7 @@ var (
 // AddrName returns the display name of an address, without credentials. The address can be any
 // text, as that of a user's client can.
 func AddrName(addr string) string {
-	if _, name, err := parseAddr(addr); err == nil {
+	if name, err := checkedName(addr); err == nil {
 		return name
 	}
 	parts := splitAddr(normalize(addr))

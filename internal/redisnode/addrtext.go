@@ -1,6 +1,7 @@
 package redisnode
 
 import (
+	"errors"
 	"regexp"
 	"strings"
 )
@@ -13,6 +14,8 @@ var (
 	clientCommand = regexp.MustCompile(`^(\S+\s+)?(\S*/)?(redis|valkey)-cli\s`)
 	// tlsFlag matches the flag with which that command uses TLS even for redis://.
 	tlsFlag = regexp.MustCompile(`(^|\s)--tls\b`)
+	// tlsWord matches a mention of TLS, as in (TLS), --ssl, ssl=True or REDIS_TLS_URL.
+	tlsWord = regexp.MustCompile(`(?i)tls|ssl|secure|encrypt`)
 	// commentStart matches the sign of a comment, in the usual files of settings.
 	commentStart = regexp.MustCompile(`(^|\s+)(#|//\s)`)
 	// label matches a variable's name, a key or an item of YAML, or a flag.
@@ -20,6 +23,16 @@ var (
 	// remark matches words after an address that hold no credentials, port, database or setting.
 	remark = regexp.MustCompile(`\s+[^\s\d/:@=][^\d:@=]*$`)
 )
+
+// badAddress returns the error for an invalid address. If the address mentions TLS, so does the
+// error: without that text the address may be valid, and would send the password unencrypted.
+func badAddress(addr, problem string) error {
+	if len(addr) <= maxPasted && tlsWord.MatchString(addr) &&
+		!strings.Contains(addr+problem, "rediss://") {
+		problem += "; for TLS, begin the address with rediss://"
+	}
+	return errors.New("bad address: " + problem)
+}
 
 // textAround describes text that was copied together with an address, or returns "". addr must be
 // invalid. Where that text could also be part of a password, the rest must be a valid address.
@@ -66,6 +79,10 @@ func hasComment(addr string) bool {
 
 func isValid(addr string) bool {
 	addr = normalize(addr)
+	if NamesGroup(addr) {
+		_, problem := groupOptions(addr)
+		return problem == ""
+	}
 	parts := splitAddr(addr)
 	_, problem := parts.parse(addr)
 	return problem == ""

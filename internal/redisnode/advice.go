@@ -60,23 +60,29 @@ func (n *RedisNode) Explain(err error) error {
 // schemeAdvice says how to switch TLS on, or off if the node uses it.
 func (n *RedisNode) schemeAdvice() string {
 	switch usesTLS := n.client.Options().TLSConfig != nil; {
-	case usesTLS && n.pool == nil:
+	case usesTLS && n.isUsers():
 		return adviceNoTLSConfig
 	case usesTLS:
 		return adviceNoTLS
-	case n.pool == nil:
+	case n.isUsers():
 		return adviceTLSConfig
 	}
 	return adviceTLS
 }
 
-// explainLogin adds advice to an error reply that refuses credentials which look like a variable.
+// explainLogin adds advice to an error reply that refuses credentials which look like a variable,
+// or one of the two logins of a group.
 func (n *RedisNode) explainLogin(err error) error {
 	options := n.client.Options()
-	isVariable := variableName.MatchString(options.Username) ||
-		variableName.MatchString(options.Password)
-	if !isVariable || !failedLogin.MatchString(err.Error()) {
+	if n.group != nil {
+		return n.group.explain(err, options)
+	}
+	if !hasVariable(options.Username, options.Password) || !failedLogin.MatchString(err.Error()) {
 		return err
 	}
 	return Mark(fmt.Errorf("%w (%s)", err, adviceVariable), errAdvised)
+}
+
+func hasVariable(user, password string) bool {
+	return variableName.MatchString(user) || variableName.MatchString(password)
 }

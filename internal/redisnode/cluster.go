@@ -33,14 +33,18 @@ type ClusterNode struct {
 // has a hash tag, the address may be that of any member of a Redis Cluster. The node sends no
 // cluster command until the server has shown that it is such a member.
 func DialForPrefix(addr, prefix string, timeout, connectTimeout time.Duration) (Node, error) {
+	if !HasHashTag(prefix) || NamesGroup(addr) {
+		node, err := DialWithTimeouts(addr, timeout, connectTimeout)
+		if err != nil {
+			return nil, err
+		}
+		return node, nil
+	}
 	d, name, err := newNodeDialer(addr, timeout, connectTimeout)
 	if err != nil {
 		return nil, err
 	}
 	seed := d.node(name, d.options.Addr)
-	if !HasHashTag(prefix) {
-		return seed, nil
-	}
 	r := newRouter(newSeedDirectory(d, slotOf(prefix)), connectTimeout)
 	r.primary.Store(seed)
 	return &ClusterNode{name: name, router: r}, nil

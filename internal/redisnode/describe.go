@@ -37,6 +37,9 @@ func (n *RedisNode) Describe(ctx context.Context) (ServerInfo, error) {
 	if described.Role == "slave" {
 		n.leaveDemoted()
 	}
+	if HasCode(infoErr, "NOAUTH") {
+		infoErr = n.explainLogin(infoErr)
+	}
 	return described, infoErr
 }
 

@@ -12,6 +12,8 @@
 // A whole Redis Cluster is one node. [ClusterNode] finds the primary that has the client's keys,
 // and passes everything to a RedisNode for that server.
 //
+// So is a Sentinel group. For its address, Dial makes a go-redis failover client instead of a pool.
+//
 // Besides scripts, a client sends PING, INFO, HGET, SUBSCRIBE, UNSUBSCRIBE, and CONFIG GET for
 // min-replicas-* and *append*. To a cluster it also sends CLUSTER SLOTS and CLUSTER NODES.
 //

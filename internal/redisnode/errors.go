@@ -129,8 +129,8 @@ type opaqueError struct{ cause error }
 func (e opaqueError) Error() string { return e.cause.Error() }
 
 func (e opaqueError) Is(target error) bool {
-	shown := target == redis.ErrClosed || target == errAnnounced || target == errAdvised
-	return shown && errors.Is(e.cause, target)
+	shown := []error{redis.ErrClosed, errAnnounced, errAdvised, ErrSentinelLogin, ErrPrimaryLogin}
+	return slices.Contains(shown, target) && errors.Is(e.cause, target)
 }
 
 // HiddenCause returns the cause that err keeps from errors.Is and errors.As, or nil.

@@ -36,6 +36,9 @@ var addressForms = []string{
 	"SCHEME://NODE?client_name=app,password=PW", "SCHEME://NODE?protocol=PW",
 	"URL=SCHEME://:PW@NODE", `"SCHEME://:PW@NODE"`, "app:PW@NODE", "PW@NODE", "NODE:PW", "NODE PW",
 	"NODE,password=PW,ssl=False", "password=PW,NODE", "NODE, Password = PW", "NODE?password=PW",
+	"SCHEME://:PW@NODE?master_name=main", "SCHEME://NODE?master_name=main&password=PW",
+	"SCHEME://:PW@NODE/1?password=PW&master_name=main", "SCHEME://NODE?master_name=main?password=PW",
+	"SCHEME://NODE?master_name=main&sentinel_password=PW", "SCHEME://NODE?master_name=m&addr=:PW@NODE",
 	"Host=NODE;Pwd=PW", "redis-cli -a PW -u NODE", `{"addr":"NODE","password":"PW"}`,
 }
 

@@ -145,7 +145,7 @@ func (t *tool) showPlan(deploys []nodeplan.Deploy, warnings map[string]string, r
 	if !recorded {
 		t.out.text("No client has recorded its list, so make sure that -addrs and -prefix are right.\n")
 	}
-	if all := strings.Join(slices.Concat(t.addrs, t.to), ""); strings.Contains(all, "@") {
+	if slices.ContainsFunc(slices.Concat(t.addrs, t.to), redisnode.HasCredentials) {
 		t.out.text("Users and passwords are not shown: add them to the addresses below.\n")
 	}
 	present := nodeplan.List{Addrs: t.addrs, Joining: t.joining}
@@ -189,6 +189,9 @@ func (t *tool) steps(d deployLine, list, previous nodeplan.List, switchedOn []st
 		steps = append(steps, "Run:\n  "+t.suggestWith(list, "admit", d.Admit...))
 	}
 	for _, node := range d.Reset {
+		if redisnode.NamesGroup(node) {
+			node = "the primary of " + node
+		}
 		step := fmt.Sprintf("On %s, run the Redis command DEL %s\n", node,
 			shellWord(t.prefix+keyspace.Node))
 		if d.PausesLocks {

@@ -9,7 +9,7 @@
 //	           └──────── Restart (same port, same directory) <── Stop, Kill ────────┘
 //
 // StartCluster and ClusterForTest join such nodes into a Redis Cluster. A test can also move its
-// slots, fail over, cut members off and remove them.
+// slots, fail over, cut members off and remove them. AsSentinel starts sentinels.
 //
 // # Limits
 //

@@ -26,6 +26,7 @@ type settings struct {
 	certificate *certificate // made by newSettings if there is a tlsHost
 	cluster     bool         // the nodes are members of a cluster
 	partitions  bool         // the cluster bus goes through relays
+	sentinel    bool         // the nodes are sentinels
 
 	reserve func() (*loopback.Port, error) // loopback.Reserve, except in tests
 }
@@ -52,6 +53,11 @@ func WithACL(lines ...string) Option {
 // Start returns ErrNoCompiler.
 func WithClock() Option {
 	return func(s *settings) { s.clock = true }
+}
+
+// AsSentinel makes the nodes sentinels. They watch nothing until they get SENTINEL MONITOR.
+func AsSentinel() Option {
+	return func(s *settings) { s.sentinel = true }
 }
 
 // reserved lists the directives that WithConfig rejects, because they have their own Option or

@@ -158,6 +158,9 @@ func (n *Node) spawn() (*child.Process, error) {
 	}
 	defer log.Close() // the child has its own descriptor
 	cmd := exec.Command(n.server, n.homeFile("redis.conf"))
+	if n.settings.sentinel {
+		cmd.Args = append(cmd.Args, "--sentinel")
+	}
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(append(os.Environ(), "LC_ALL=C"), n.clockEnv()...)
 	return child.Start(cmd)

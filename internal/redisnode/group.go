@@ -1,0 +1,125 @@
+package redisnode
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// A group is what a node keeps of an address that names a Sentinel group. The node uses a failover
+// client in the same way as a user's, but owns it.
+type group struct {
+	sentinelUser, sentinelPassword string
+	disconnect                     context.CancelFunc // ends the dials and calls in flight
+}
+
+// sentinelSteps is how many timeouts of a sentinel fit into the connect timeout. go-redis asks a
+// silent sentinel twice, and then once more together with the others. If the connect timeout ends
+// first, it keeps that sentinel, and so never finds the new primary.
+const sentinelSteps = 4
+
+// dialGroup is DialWithTimeouts for an address that names a group.
+func dialGroup(addr string, timeout, connectTimeout time.Duration) (*RedisNode, error) {
+	parsed, name, err := parseGroup(addr)
+	if err != nil {
+		return nil, err
+	}
+	lifetime, disconnect := context.WithCancel(context.Background())
+	options := failoverOptions(parsed, timeout, connectTimeout)
+	dial := dialer(&redis.Options{DialTimeout: connectTimeout, TLSConfig: options.TLSConfig})
+	options.Dialer = boundedDialer(lifetime, maxElements, dialDuring(lifetime, dial))
+	node := WrapWithTimeouts(redis.NewFailoverClient(options), name, timeout, connectTimeout)
+	node.group = &group{options.SentinelUsername, options.SentinelPassword, disconnect}
+
+	// The client has copied the options for the servers, and reads those for the sentinels later.
+	options.MaxRetries = -1
+	options.DialTimeout = connectTimeout / sentinelSteps
+	options.ReadTimeout = connectTimeout / sentinelSteps
+	options.WriteTimeout = connectTimeout / sentinelSteps
+	return node, nil
+}
+
+// failoverOptions returns the options of a group's client, apart from the Dialer. It keeps the
+// retries of go-redis, which replace a pooled connection that was closed while it was idle.
+func failoverOptions(
+	parsed *redis.FailoverOptions, timeout, connectTimeout time.Duration,
+) *redis.FailoverOptions {
+	return &redis.FailoverOptions{
+		MasterName:    parsed.MasterName,
+		SentinelAddrs: parsed.SentinelAddrs,
+		TLSConfig:     parsed.TLSConfig,
+		DB:            parsed.DB,
+		ClientName:    parsed.ClientName,
+
+		SentinelUsername:          parsed.SentinelUsername,
+		SentinelPassword:          parsed.SentinelPassword,
+		SentinelAuthEmptyPassword: parsed.SentinelAuthEmptyPassword,
+		Username:                  parsed.Username,
+		Password:                  parsed.Password,
+		AuthEmptyPassword:         parsed.AuthEmptyPassword,
+
+		ConnMaxIdleTime:       parsed.ConnMaxIdleTime,
+		ConnMaxLifetime:       parsed.ConnMaxLifetime,
+		ConnMaxLifetimeJitter: parsed.ConnMaxLifetimeJitter,
+
+		Protocol:              cmp.Or(parsed.Protocol, 2),
+		PipelinePoolSize:      MaxBatches,
+		DialerRetries:         1,
+		DialTimeout:           connectTimeout,
+		ReadTimeout:           max(connectTimeout, timeout),
+		WriteTimeout:          max(connectTimeout, timeout),
+		ContextTimeoutEnabled: true,
+		DisableIdentity:       true,
+	}
+}
+
+// dialDuring returns a dialer that also gives up when lifetime ends. Closing a failover client
+// waits for its dials of sentinels.
+func dialDuring(lifetime context.Context, dial redis.DialHook) redis.DialHook {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(lifetime, cancel)()
+		return dial(ctx, network, addr)
+	}
+}
+
+// close closes the group's client.
+func (g *group) close(client *redis.Client) error {
+	g.disconnect()
+	if err := client.Close(); !errors.Is(err, net.ErrClosed) {
+		return err
+	}
+	return nil // disconnect has closed a connection first
+}
+
+// explain says which part of the address has caused an error reply, if any has.
+func (g *group) explain(err error, servers *redis.Options) error {
+	reply, atSentinel := ReplyText(err), IsSentinelFailure(err)
+	refused := failedLogin.MatchString(reply) || ErrorCode(reply) == "NOAUTH"
+	if atSentinel {
+		err = hidePassword(err, g.sentinelPassword)
+	}
+	switch {
+	case atSentinel && reply == redis.Nil.Error():
+		return Mark(fmt.Errorf("%w (a sentinel does not know this master_name)", err), errAdvised)
+	case atSentinel && refused:
+		return loginError(err, ErrSentinelLogin, g.sentinelUser, g.sentinelPassword)
+	case refused:
+		return loginError(err, ErrPrimaryLogin, servers.Username, servers.Password)
+	}
+	return err
+}
+
+// loginError marks err as the failure of a login with these credentials.
+func loginError(err, login error, user, password string) error {
+	if hasVariable(user, password) {
+		err = fmt.Errorf("%w (%s)", err, adviceVariable)
+	}
+	return Mark(Mark(err, login), errAdvised)
+}
