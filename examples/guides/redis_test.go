@@ -15,11 +15,9 @@ import (
 var _, _, _ = connectThroughSentinel, connectToMember, connectWithTokens
 
 func connectThroughSentinel() (*redlock.Client, error) {
-	client, err := redlock.New(redlock.Config{Redis: []redis.UniversalClient{
-		redis.NewFailoverClient(&redis.FailoverOptions{
-			MasterName:    "mymaster",
-			SentinelAddrs: []string{"s1:26379", "s2:26379", "s3:26379"},
-		}),
+	client, err := redlock.New(redlock.Config{Addrs: []string{
+		"redis://:sentinel-password@s1:26379/0?addr=s2:26379&addr=s3:26379" +
+			"&master_name=mymaster&password=server-password",
 	}})
 	return client, err
 }
