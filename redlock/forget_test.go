@@ -228,6 +228,7 @@ func TestAClientWhoseClockIsBehindDeletesTheCounterOfAResumedLock(t *testing.T) 
 	inBubble(t, 3, func(f *fixture) {
 		u, slow := f.user(redlock.Config{}), f.user(redlock.Config{})
 		slow.clock.stepWall(-time.Minute)
+		delayReplies(time.Millisecond, f.nodes[2]) // so Resume repairs it, which raises its counter
 		handle, err := f.mustLock(u, "order").Detach()
 		f.wantErr(err)
 		l, err := slow.Resume(f.Context(), handle)
