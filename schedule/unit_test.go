@@ -13,7 +13,7 @@ import (
 
 const noUnitWarning = "a duration is below 1 ms"
 
-// A unitUse passes a duration to an option, and returns the error of the call that takes the option.
+// A unitUse passes a duration to an option, and returns the error of the call that takes it.
 type unitUse func(*replica, time.Duration) error
 
 func inJob(option func(time.Duration) JobOption) unitUse {

@@ -10,8 +10,8 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
-// GocronWarnings returns the Warnings of a job that a user's gocron has accepted, and reads with its
-// own parser. when is the job's definition. Their advice names only what gocron accepts.
+// GocronWarnings returns the Warnings of a job that a user's gocron has accepted, and reads with
+// its own parser. when is the job's definition. Their advice names only what gocron accepts.
 func (s Spec) GocronWarnings(when gocron.JobDefinition, now time.Time) []string {
 	if monthly, ok := s.Schedule.(gocron.MonthlyJobSchedule); ok {
 		return monthlyWarnings(monthly)
