@@ -8,10 +8,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/go-co-op/gocron/v2"
+
 	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
 )
 
 // A rollout has nodes that have voted for a while, and a service's client of them.
@@ -157,4 +160,27 @@ func TestWaitNoticesARestartWithTrustAOF(t *testing.T) {
 		return client.Nodes(t.Context())[0].Err
 	})
 	call(t, nodes.Addrs(), "nodes", "-wait", "0s").want(t, exitNotReady, "votes, but")
+}
+
+// The wait for a short MaxTTL ends before the replicas' next poll of the pauses.
+func TestAPauseSurvivesARollingRestartWithAShortMaxTTL(t *testing.T) {
+	const ttl = time.Second
+	withRollout(t, 3, ttl, func(r rollout) {
+		scheduler, err := schedule.New(r.client, schedule.WithLogger(slog.New(slog.DiscardHandler)))
+		r.must(err)
+		defer scheduler.Shutdown(context.Background())
+		_, err = scheduler.Add("report", gocron.CronJob("* * * * *", false),
+			func(context.Context, schedule.Tick) error {
+				r.Error("the paused job has run")
+				return nil
+			})
+		r.must(err)
+		scheduler.Start()
+		r.must(schedule.Pause(r.Context(), r.client, "report", "bad data"))
+		for node := range r.nodes {
+			r.restart(node)
+			r.wait(r.Context(), 2*ttl-time.Millisecond, "1m", "-timeout", "250ms").want(r.T, exitOK)
+		}
+		time.Sleep(3 * time.Minute)
+	})
 }
