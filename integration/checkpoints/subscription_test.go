@@ -166,5 +166,9 @@ func (s *subscription) wantBilled(created, suspended, resumed, left time.Time) {
 	if got != want || billed != enabled {
 		s.Errorf("billed %v s in %s, want %v s in %s", billed, got, enabled, want)
 	}
+	const contradict = "SELECT count(*) FROM invoices, customers WHERE billed && suspended"
+	if n := s.number(contradict); n > 0 {
+		s.Errorf("%v invoices overlap a stored suspension, want none", n)
+	}
 	s.Logf("billed %v s in %s", billed, got)
 }
