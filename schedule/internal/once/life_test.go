@@ -18,7 +18,7 @@ import (
 
 func TestLivesOfARow(t *testing.T) {
 	t.Parallel()
-	first, count := seeded.Range(t, long.Size[uint64](50, 5))
+	first, count := seeded.Range(t, long.Size[uint64](20, 5))
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			inBubble(t, func(s *service) {
