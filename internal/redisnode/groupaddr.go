@@ -127,6 +127,8 @@ func groupOptionProblem(base, option string) string {
 		return inOption(name, dialProblem(options.SentinelAddrs[1]))
 	case err != nil && name == "skip_verify" && !strings.HasPrefix(base, "rediss://"):
 		return "unexpected option: " + name + optionRemedy(name)
+	case err != nil && value == "": // the name may be a password
+		return "an option has no value; " + groupForm
 	case err != nil:
 		return "the option " + name + " is unknown or has an invalid value; " + groupForm
 	case name == "master_name" && value == "":

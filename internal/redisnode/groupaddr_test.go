@@ -69,6 +69,7 @@ func TestErrorsOfAGroupsAddressNameTheMistake(t *testing.T) {
 		{group + "&sentinel_password=secret", form},
 		{group + "&skip_verify=true", "rediss://"},
 		{group + "&db=secret", "the option db"},
+		{group + "&passwordsecret", "has no value"},
 		{group + "?password=secret", "not separated by &"},
 		{group + "&client_name=a,password=secret", "not separated by &"},
 		{group + "&password=secret&secret=1", "%26"},
