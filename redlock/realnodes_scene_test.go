@@ -17,6 +17,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/child"
 	"github.com/quorumlock/quorumlock/internal/testing/loopback"
 	"github.com/quorumlock/quorumlock/internal/testing/missing"
+	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -313,15 +314,12 @@ func (s *scene) askSentinelAgain() {
 // startSentinel returns the address of a new sentinel, which starts no failover for ten minutes.
 func (f *realFixture) startSentinel(name string, primary *redisproc.Node) string {
 	f.Helper()
-	program, err := redisproc.Find()
-	f.must(err)
-	return f.serve(fmt.Sprintf(`bind 127.0.0.1
-port PORT
-sentinel monitor %[1]s %[2]s 1
-sentinel down-after-milliseconds %[1]s 600000
-sentinel failover-timeout %[1]s 5000
-`, name, strings.Replace(primary.Addr(), ":", " ", 1)),
-		func(config string) *exec.Cmd { return exec.Command(program, config, "--sentinel") })
+	sentinel := redisproc.ForTest(f, 1, redisproc.AsSentinel())[0]
+	host, port, _ := strings.Cut(primary.Addr(), ":")
+	realclient.Do(f, sentinel, "SENTINEL", "MONITOR", name, host, port, 1)
+	realclient.Do(f, sentinel, "SENTINEL", "SET", name,
+		"down-after-milliseconds", 600_000, "failover-timeout", 5000)
+	return sentinel.Addr()
 }
 
 // serve runs a program until the test ends, and returns its address once it listens. command gets
