@@ -119,11 +119,12 @@ func TestAnElectorHasTheSeriesOfItsHandlerAlsoAfterClose(t *testing.T) {
 
 		f.elector(client, "cron")
 		f.advance(time.Minute)
-		f.scrape().has(leading, 1).has(terms, 2)
+		f.scrape().has(leading, 1).has(terms, 1)
 	})
 }
 
-func TestTheCounterOfTermsContinuesThroughReloads(t *testing.T) {
+// A fall would look like a restart, and a rise in each reload would raise the alert LeaderFlaps.
+func TestAReloadDoesNotChangeTheCounterOfTerms(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		client := f.client()
 		old := f.elector(client, "cron")
@@ -134,12 +135,18 @@ func TestTheCounterOfTermsContinuesThroughReloads(t *testing.T) {
 			f.must(old.Close())
 			old = next
 			f.advance(time.Minute)
-			f.scrape().has(terms, won+1)
+			f.scrape().has(leading, 1).has(terms, won)
+
+			f.must(next.Resign(f.Context()))
+			f.advance(time.Minute)
+			f.scrape().has(leading, 1).has(terms, won+1)
 		}
 
-		// The client of other nodes takes over the series without a label.
-		f.elector(f.clientOf(redlocktest.Start(f.T, 1), ""), "cron")
+		// The client of other nodes takes over the series without a label, and wins twice.
+		other := f.elector(f.clientOf(redlocktest.Start(f.T, 1), ""), "cron")
 		client.Close()
+		f.advance(time.Minute)
+		f.must(other.Resign(f.Context()))
 		f.advance(time.Minute)
 		f.scrape().has(terms, 5)
 		f.scrape().has(terms, 5)

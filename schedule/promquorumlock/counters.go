@@ -9,6 +9,9 @@ import (
 
 // counters keeps the total of each counter. A sum over the current watches would fall when a reload
 // replaces one of them. The total lacks what a replaced watch has counted after its last scrape.
+//
+// The only counter is that of terms. The alert LeaderFlaps ignores its first term, so that no
+// deploy counts. The total omits the first term of each later elector, so that no reload counts.
 type counters struct {
 	mu     sync.Mutex // guards totals, and the field counted of each watch
 	totals map[seriesKey]float64
@@ -30,7 +33,11 @@ func (c *counters) count(w watch, quorum string, family series.Family) series.Fa
 		key := seriesKey{familyKey{family.Name, quorum}, joinLabels(sample)}
 		own := seriesKey{familyKey{name: family.Name}, key.labels}
 		increase := max(sample.Value-w.counted[own], 0) // a concurrent scrape may have read more
+		isFirst := increase > 0 && w.counted[own] == 0
 		w.counted[own] += increase
+		if isFirst && c.totals[key] > 0 {
+			increase--
+		}
 		c.totals[key] += increase
 		totals.Samples = append(totals.Samples,
 			series.Sample{Labels: sample.Labels, Value: c.totals[key]})

@@ -12,7 +12,7 @@ import (
 type watch struct {
 	series.Source
 	subject any                   // the pointer that the application has passed
-	counted map[seriesKey]float64 // the part of each counter that the totals include
+	counted map[seriesKey]float64 // the part of each counter that counters.count has seen
 }
 
 // isOver reports whether the Collector can forget the watch. A closed elector stays, because the
