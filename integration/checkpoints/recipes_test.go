@@ -157,6 +157,62 @@ func (b *billing) fillGap() {
 	b.wantBilled(append([]time.Time{b.began}, later...)...)
 }
 
+// A monthly customer owes the ticks of April 1 and May 1 when its row gets a new Since. The guide's
+// job finds a customer by tick.Job, so under the gap's own name it would commit without an invoice.
+func TestFillAGapOfACustomer(t *testing.T) {
+	t.Parallel()
+	database := startPostgreSQL(t)
+	synctest.Test(t, func(t *testing.T) {
+		b := newBilling(t, database, true)
+		defer func() { b.stop() }()
+		month := func(m time.Month, day int) time.Time {
+			return time.Date(2026, m, day, 0, 0, 0, 0, b.zone)
+		}
+		b.exec("DROP TABLE invoices;" + b.recipe("Bill each customer"))
+		b.exec("UPDATE customers SET since = $1, suspended = tstzmultirange(tstzrange($2, $3))",
+			b.began, month(time.April, 10), month(time.April, 20))
+		job := b.job("bill:acme", exactlyOnce)
+		job.When = gocron.CronJob("0 0 1 * *", false)
+		job.Run = guideBillCustomer(t)
+		b.deploy(job)
+		b.stop()
+		time.Sleep(time.Until(month(time.May, 10)))
+		b.deploy()
+		job.Since = time.Now()
+		b.exec("UPDATE customers SET since = $1", job.Since)
+		b.change(job)
+
+		b.exec("INSERT INTO quorumlock_checkpoints VALUES ('bill:gap', $1, $1)", b.began.UnixMilli())
+		gap := b.job("bill:gap", exactlyOnce, schedule.WithStopAt(month(time.May, 10)))
+		gap.When = job.When
+		gap.Run = func(ctx context.Context, tick schedule.Tick) error {
+			tick.Job = job.Name
+			return job.Run(ctx, tick)
+		}
+		b.exec("UPDATE customers SET since = $1", b.began)
+		job.Since = b.began
+		b.change(job, gap)
+		b.stop()
+		time.Sleep(time.Until(month(time.June, 1)))
+		b.deploy(job)
+
+		b.exec(`ALTER TABLE invoices RENAME TO periods; CREATE VIEW invoices AS
+			SELECT lower(part) AS since, upper(part) AS until FROM periods, unnest(billed) part`)
+		b.wantBilled(b.began, month(time.April, 10), month(time.April, 20), month(time.May, 1),
+			month(time.May, 10).Add(time.Minute), month(time.June, 1))
+	})
+}
+
+// guideBillCustomer returns a job that runs the statement of the guide's billCustomer.
+func guideBillCustomer(t testing.TB) func(context.Context, schedule.Tick) error {
+	_, code, _ := strings.Cut(guideSection(t, "Bill each customer"), "ExecContext(ctx, `")
+	statement, _, _ := strings.Cut(code, "`")
+	return func(ctx context.Context, tick schedule.Tick) error {
+		_, err := sqlcheckpoint.Tx(ctx).ExecContext(ctx, statement, tick.Job, tick.Previous, tick.At)
+		return err
+	}
+}
+
 func (b *billing) backfill() {
 	b.deploy(b.job("bill", exactlyOnce))
 	b.runThrough(9)
@@ -308,13 +364,18 @@ func (b *billing) exec(statement string, args ...any) {
 // recipe returns the first SQL under a heading of the guide.
 func (b *billing) recipe(heading string) string { return guideSQL(b.T, heading)[0] }
 
-// guideSQL returns the blocks of SQL under a heading of the guide.
-func guideSQL(t testing.TB, heading string) (blocks []string) {
+// guideSection returns the text under a heading of the guide.
+func guideSection(t testing.TB, heading string) string {
 	page, err := os.ReadFile("../../docs/exactly-once.md")
 	must(t, err)
 	_, section, _ := strings.Cut(string(page), "# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
-	for _, rest := range strings.Split(section, "```sql\n")[1:] {
+	return section
+}
+
+// guideSQL returns the blocks of SQL under a heading of the guide.
+func guideSQL(t testing.TB, heading string) (blocks []string) {
+	for _, rest := range strings.Split(guideSection(t, heading), "```sql\n")[1:] {
 		block, _, _ := strings.Cut(rest, "```")
 		blocks = append(blocks, block)
 	}
