@@ -36,6 +36,7 @@ func TestRecipes(t *testing.T) {
 		"fill a gap":                 (*billing).fillGap,
 		"backfill":                   (*billing).backfill,
 		"backfill from a manual run": (*billing).backfillFromManualRun,
+		"backfill from an old time":  (*billing).backfillFromOldTime,
 		"backfill an old row":        (*billing).backfillOldRow,
 		"restore without the job":    (*billing).restoreWithoutTheJob,
 		"restore":                    (*billing).restore,
@@ -229,6 +230,18 @@ func (b *billing) backfillFromManualRun() {
 	b.wipeRedis()
 	b.backfillFrom(kept)
 	b.wantBilled(b.began, b.at(8, 9))
+}
+
+// backfillFromOldTime keeps a period that ended at a time which an edit has removed since.
+func (b *billing) backfillFromOldTime() {
+	job := b.job("bill", exactlyOnce)
+	b.deploy(job)
+	b.runThrough(5)
+	job.When = gocron.CronJob("0 8 * * *", false)
+	b.change(job)
+	b.runThrough(7)
+	b.backfillFrom(b.at(5, 9))
+	b.wantBilled(b.began, b.at(7, 8))
 }
 
 // backfillOldRow bills a customer who came nine days before the store was first used.
