@@ -250,6 +250,9 @@ func (b *billing) backfillOldRow() {
 	job.Since = b.began.AddDate(0, 0, -9)
 	b.deploy(job)
 	b.runThrough(4)
+	if b.isRow {
+		b.wantBilled(b.at(3, 9), b.at(4, 9)) // a whole period, which is older than the store
+	}
 	b.backfillFrom(job.Since)
 	b.wantBilled(job.Since, b.at(4, 9))
 }
