@@ -36,6 +36,17 @@ func checkInput(scheduler *schedule.Scheduler, name, crontab, zoneName string,
 	return result, "", err // any other error is a mistake in your program
 }
 
+func reminderRow(name, customer string, due time.Time,
+	remind func(context.Context, string, time.Time) error,
+) (jobs []schedule.Job) {
+	jobs = append(jobs, schedule.Job{
+		Name: name, When: gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(due)),
+		Run:     func(ctx context.Context, _ schedule.Tick) error { return remind(ctx, name, due) },
+		Options: []schedule.JobOption{schedule.WithExactlyOnce(), schedule.WithTags(customer)},
+	})
+	return jobs
+}
+
 func TestACustomersMistakesAreNotErrors(t *testing.T) {
 	t.Parallel()
 	scheduler := newScheduler(t)

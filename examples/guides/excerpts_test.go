@@ -77,6 +77,8 @@ func excerpts(t *testing.T) []excerpt {
 		{name: "scheduling: recovery", run: scheduleWithRecovery, every: time.Minute, repeats: true,
 			shutdownTime: shutdownTime},
 
+		{name: "database: a reminder", run: remindingReplicas(), once: true, shutdownTime: shutdownTime},
+
 		// This module has no SQL driver, so these two run their page's options without its SQL.
 		{name: "database: a row", run: runRow, every: time.Minute, repeats: true,
 			shutdownTime: shutdownTime},
@@ -247,6 +249,22 @@ func runRow(ctx context.Context, client *redlock.Client, work taskFunc) error {
 	scheduler := must(schedule.New(client, schedule.WithSource(reports, 20*time.Second)))
 	scheduler.Start()
 	return shutDownAtExit(ctx, scheduler)
+}
+
+// remindingReplicas keeps the reminder's row after its run, as the page allows.
+func remindingReplicas() program {
+	store := checkpointtest.New()
+	due := time.Date(2000, 1, 1, 3, 0, 0, 0, time.UTC) // see startService
+	return func(ctx context.Context, client *redlock.Client, work taskFunc) error {
+		remind := func(ctx context.Context, _ string, _ time.Time) error { return work(ctx) }
+		reminders := func(context.Context, ...string) ([]schedule.Job, error) {
+			return reminderRow("reminder:1", "acme", due, remind), nil
+		}
+		scheduler := must(schedule.New(client,
+			schedule.WithSource(reminders, 20*time.Second), schedule.WithCheckpoints(store)))
+		scheduler.Start()
+		return shutDownAtExit(ctx, scheduler)
+	}
 }
 
 func billingReplicas() program {

@@ -39,10 +39,12 @@ func TestGoBlocksAreExcerptsOfCompiledFiles(t *testing.T) {
 }
 
 // runsWork matches the calls to which a block passes the user's work, or that take a lock for it.
-var runsWork = regexp.MustCompile(`\.((Try)?(Do|Lock)(Any|All)?|NewTask|NewJob|Add)\(`)
+var runsWork = regexp.MustCompile(`\.((Try)?(Do|Lock)(Any|All)?|NewTask|NewJob|Add)\(|\bRun: `)
+
+// needsSQL matches a block that needs an SQL driver, which package guides lacks.
+var needsSQL = regexp.MustCompile(`\b(db|sqlcheckpoint)\.`)
 
 // Package guides takes such blocks through incidents, so a copy in another program is not enough.
-// It has no SQL driver, which two pages need.
 func TestGoBlocksThatRunWorkAreInPackageGuides(t *testing.T) {
 	t.Parallel()
 	var guides strings.Builder
@@ -52,13 +54,13 @@ func TestGoBlocksThatRunWorkAreInPackageGuides(t *testing.T) {
 		}
 	}
 	for name, page := range readFiles(t, ".md") {
-		inManual := name == "README.md" || strings.HasPrefix(name, "docs/")
-		if !inManual || name == "docs/database.md" || name == "docs/exactly-once.md" {
+		if name != "README.md" && !strings.HasPrefix(name, "docs/") {
 			continue
 		}
 		_, blocks := splitMarkdown(page)
 		for _, block := range blocks {
-			if runsWork.MatchString(block) && !strings.Contains(guides.String(), tokens(block)) {
+			needsRow := runsWork.MatchString(block) && !needsSQL.MatchString(block)
+			if needsRow && !strings.Contains(guides.String(), tokens(block)) {
 				t.Errorf("%s: add this block to the excerpts of examples/guides:\n%s", name, block)
 			}
 		}
