@@ -100,3 +100,18 @@ func TestRowsWarnOnceOfADurationWithoutAUnit(t *testing.T) {
 		}
 	})
 }
+
+func TestAddWarnsOnceForEachOptionWithoutAUnit(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		r, log := f.loggingReplica("a", slog.LevelWarn)
+		defer r.stop()
+		for i := range 50 { // as a program that adds a job for each request
+			_, err := r.Add(fmt.Sprint("mail-", i), everyHour(), r.recordingRun(0),
+				WithTimeout(30), WithRetry(3, time.Microsecond))
+			f.must(err)
+		}
+		if got := log.lines(noUnitWarning); len(got) != 2 {
+			f.Errorf("got %d warnings, want one for WithTimeout and one for WithRetry", len(got))
+		}
+	})
+}
