@@ -2,10 +2,14 @@ package guides
 
 import (
 	"context"
+	"errors"
 	"log"
+	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
 
 func reportAsWithRedsync(ctx context.Context, client *redlock.Client, buildReport taskFunc) error {
@@ -28,4 +32,22 @@ func serveUnderOldKey(ctx context.Context, old *redlock.Client, serve taskFunc) 
 		}
 	}
 	return nil
+}
+
+func TestAHandleLastsHalfATTLButNotAWholeOne(t *testing.T) {
+	t.Parallel()
+	for wait, want := range map[time.Duration]error{
+		5 * time.Second: nil, 8 * time.Second: redlock.ErrLost,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			nodes := redlocktest.Start(t, 3)
+			lock := must(newClient(t, nodes).Lock(t.Context(), "report", redlock.WithMaxHold(time.Hour)))
+			time.Sleep(3 * time.Second) // until shortly before the first renewal
+			handle := must(lock.Detach())
+			time.Sleep(wait)
+			if _, err := newClient(t, nodes).Resume(t.Context(), handle); !errors.Is(err, want) {
+				t.Errorf("after %v: got %v, want %v", wait, err, want)
+			}
+		})
+	}
 }
