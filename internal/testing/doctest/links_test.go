@@ -48,6 +48,12 @@ func TestPagesCitedInSourceFilesExist(t *testing.T) {
 func TestHeadingsThatReleasedMessagesCiteExist(t *testing.T) {
 	t.Parallel()
 	for _, target := range []string{
+		"exactly-once.md#bill-each-customer",
+		"exactly-once.md#fill-a-gap",
+		"failovers.md#maintenance",
+		"failovers.md#min-replicas-to-write",
+		"failovers.md#removing-redis-replicas",
+		"limits.md#a-lock-has-two-holders",
 		"on-call.md#a-job-fails",
 		"on-call.md#a-job-owes-ticks",
 		"on-call.md#a-list-of-nodes-is-unsafe",
