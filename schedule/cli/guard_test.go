@@ -70,6 +70,17 @@ func TestReadOnlyCommandsWriteNothing(t *testing.T) {
 	call(t, nodes.Addrs(), "nodes").want(t, exitOK, "3 of 3 nodes vote", "50s")
 }
 
+// Without INFO, a node without a record votes, and admit stores the MaxTTL that it has reported.
+func TestAdmitWithoutInfoDoesNotTakeMaxTTLFromTheTimeout(t *testing.T) {
+	t.Parallel()
+	node := redisproc.ForTest(t, 1)[0]
+	realclient.Do(t, node, "ACL", "SETUSER", "service", "on", ">secret", "~*", "&*", "+@all", "-info")
+	addrs := []string{"redis://service:secret@" + node.Addr()}
+	call(t, addrs, "nodes", "-json").want(t, exitOK, `"max_ttl_ms":0,`)
+	call(t, addrs, "admit").want(t, exitOK)
+	call(t, addrs, "nodes", "-json").want(t, exitOK, `"max_ttl_ms":10000,`)
+}
+
 // A service that may not run INFO does not use a node that has ql:node.
 func TestTheCommandFollowsAServiceWithoutInfo(t *testing.T) {
 	t.Parallel()

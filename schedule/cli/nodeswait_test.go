@@ -79,6 +79,13 @@ func TestWaitLastsForTheQuarantineAndAnotherMaxTTL(t *testing.T) {
 	})
 }
 
+func TestTheCommandsTimeoutDoesNotLengthenAQuarantine(t *testing.T) {
+	withRollout(t, 3, redlock.DefaultTTL, func(r rollout) {
+		r.restart(1)
+		r.wait(r.Context(), 20*time.Second-time.Millisecond, "2m", "-timeout", "30s").want(r.T, exitOK)
+	})
+}
+
 func TestWaitCountsTheTimeBeforeItsStart(t *testing.T) {
 	withRollout(t, 3, redlock.DefaultTTL, func(r rollout) {
 		r.nodes[1].StepClock(-3 * time.Second)

@@ -66,6 +66,10 @@ func newMaxTTLArgs(d time.Duration) *maxTTLArgs {
 // reported. Every acquire passes it on to the node.
 func (b *Builder) LargestMaxTTL() time.Duration { return b.largest.Load().maxTTL }
 
+// IgnoreOwnMaxTTL leaves this client out of LargestMaxTTL, because it acquires no locks. Call it
+// before any other method.
+func (b *Builder) IgnoreOwnMaxTTL() { b.largest.Store(newMaxTTLArgs(0)) }
+
 // ObserveMaxTTL records the largest MaxTTL that a node has seen among its clients.
 func (b *Builder) ObserveMaxTTL(d time.Duration) {
 	d = min(d, maxMaxTTL)
