@@ -121,18 +121,20 @@ func (w *voteWatch) poll(ctx context.Context) {
 }
 
 // recordedStart returns the earliest local time from which a node can have voted. known is false if
-// the node may have begun later: it has no restart guard, or an operator has admitted it.
+// the node may have begun later: it has no restart guard, an operator has admitted it, or its
+// record is older than its process.
 func (w *voteWatch) recordedStart(ctx context.Context, node int) (start time.Time, known bool) {
 	n, engine := w.statuses[node], backend.Open(w.client).Engine
 	if !n.VotesFrom.IsZero() {
 		start = n.VotesFrom.Add(-n.ClockOffset)
 	}
-	// With TrustAOF, VotesFrom outlasts a restart, although the keys may have expired meanwhile.
+	// With TrustAOF, VotesFrom outlasts a restart, although the keys may have expired meanwhile. The
+	// uptime is only a bound, because it includes the time for loading the data.
 	ctx, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
 	server, err := engine.Node(node).Describe(ctx)
 	if uptime, ok := redisnode.Uptime(server.Info); ok && time.Since(start) > uptime {
-		start = time.Now().Add(-uptime)
+		return time.Now().Add(-uptime), false
 	}
 	return start, err == nil && !n.GuardOff && !n.VotesFrom.IsZero()
 }

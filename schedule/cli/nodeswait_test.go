@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
@@ -167,6 +168,16 @@ func TestWaitNoticesARestartWithTrustAOF(t *testing.T) {
 		return client.Nodes(t.Context())[0].Err
 	})
 	call(t, nodes.Addrs(), "nodes", "-wait", "0s").want(t, exitNotReady, "votes, but")
+
+	// An uptime above MaxTTL proves nothing: the server may have spent it on loading its data.
+	realclient.Must(t, client.Close())
+	realclient.Do(t, nodes[0], "HSET", "ql:node", "max", 1)
+	realclient.Eventually(t, "the uptime exceeds MaxTTL", func() error {
+		uptime, _ := redisnode.Uptime(realclient.Do(t, nodes[0], "INFO", "server"))
+		return realclient.Equal(uptime > 0, true)
+	})
+	call(t, nodes.Addrs(), "nodes", "-wait", "0s").want(t, exitNotReady, "votes, but")
+	call(t, nodes.Addrs(), "nodes", "-wait", "1m").want(t, exitOK)
 }
 
 // The wait for a short MaxTTL ends before the replicas' next poll of the pauses.
