@@ -89,6 +89,10 @@ func TestSurfaceOfTheCommand(t *testing.T) {
 	must(t, err)
 	defer client.Close()
 	client.Nodes(t.Context()) // the first contact starts the quarantine of new nodes
+	// This prefix has a short MaxTTL, so that a wait for its nodes can end.
+	brief, err := redlock.New(redlock.Config{Addrs: addrs[:3], Prefix: "brief:"})
+	must(t, err)
+	defer brief.Close()
 	all.run("nodes, none votes yet", "nodes")
 	all.run("admit, one node down", "admit")
 	shell{t, addrs[:3]}.run("admit", "admit", "-max-ttl", "10m")
@@ -118,6 +122,9 @@ func TestSurfaceOfTheCommand(t *testing.T) {
 	up := shell{t, addrs[:3]}
 	up.run("lists, another list", "lists")
 	up.run("lists, a plan", "lists", "-to", strings.Join(addrs[:1], ","))
+	up.run("nodes, the wait ends", "nodes", "-wait", "2m", "-prefix", "brief:")
+	up.run("nodes, the wait reaches its limit", "nodes", "-wait", "0s")
+	down.run("nodes, the wait finds no quorum", "nodes", "-wait", "0s")
 	all.run("inspect, held", "inspect", "held")
 	all.run("inspect, free", "inspect", "other")
 	all.run("watch", "watch", "held", "-for", "3s", "-every", "1s")
