@@ -1,5 +1,6 @@
 // Package gocronx answers one question: what must we know about gocron?
 //
+// The Scheduler runs on gocron, so that users keep its job definitions, monitors and limits. But
 // gocron's API hides several things that a distributed scheduler needs. This package holds the
 // workarounds, so that a new gocron version affects one place:
 //
