@@ -69,7 +69,7 @@ func groupOptions(addr string) (options *redis.FailoverOptions, problem string) 
 	afterPassword := false
 	for option := range strings.SplitSeq(query, "&") {
 		switch problem := groupOptionProblem(base, option); {
-		case problem != "" && afterPassword: // the option may be the rest of that password
+		case problem != "" && afterPassword && !isGroupOption(option): // may be the password's rest
 			return nil, "an option after the password is invalid; write an & in a password as" +
 				" %26; " + groupForm
 		case problem != "":
@@ -82,6 +82,13 @@ func groupOptions(addr string) (options *redis.FailoverOptions, problem string) 
 		return nil, groupForm
 	}
 	return options, ""
+}
+
+// isGroupOption reports whether go-redis knows the name of an option, given as name=value.
+func isGroupOption(option string) bool {
+	name, _, _ := strings.Cut(option, "=")
+	_, err := redis.ParseFailoverURL("redis://host?" + name + "=")
+	return optionName.MatchString(name) && (err == nil || name == "addr")
 }
 
 // queryProblem reports a character that would end a password early, or returns "".
