@@ -99,13 +99,19 @@ func (t *tool) showLists(all []redlock.NodeList) {
 	t.out.text("\n")
 }
 
+// describeList returns the addresses of a list, and marks the nodes that are off. All failover
+// clients of a user have the same address, so each entry of l.Off marks only one node.
 func describeList(l redlock.NodeList) string {
 	addrs := slices.Clone(l.Addrs)
-	for i, addr := range addrs {
-		if slices.Contains(l.Joining, addr) {
-			addrs[i] += " (joining)"
-		} else if slices.Contains(l.Off, addr) {
-			addrs[i] += " (no answer)"
+	joining := slices.Clone(l.Joining)
+	for _, off := range l.Off {
+		mark := " (no answer)"
+		if i := slices.Index(joining, off); i >= 0 {
+			joining = slices.Delete(joining, i, i+1)
+			mark = " (joining)"
+		}
+		if i := slices.Index(addrs, off); i >= 0 {
+			addrs[i] += mark
 		}
 	}
 	return strings.Join(addrs, ", ")

@@ -275,7 +275,8 @@ func TestFailoverClientsAndAddressesHaveTheSameListWhileAGroupIsDown(t *testing.
 	realclient.Eventually(t, "admit the others", func() error {
 		return client.Admit(t.Context(), "client 1 (FailoverClient)", "client 2 (FailoverClient)")
 	})
-	s.await(addrs, "lists", exitOK, "same", "FailoverClient (no answer)")
+	s.await(addrs, "lists", exitOK, "same",
+		" FailoverClient (no answer), FailoverClient, FailoverClient\n")
 }
 
 func TestACommaInTheServersPasswordIsExplained(t *testing.T) {
