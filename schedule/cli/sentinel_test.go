@@ -277,6 +277,14 @@ func TestFailoverClientsAndAddressesHaveTheSameListWhileAGroupIsDown(t *testing.
 	})
 	s.await(addrs, "lists", exitOK, "same",
 		" FailoverClient (no answer), FailoverClient, FailoverClient\n")
+
+	options, err := redis.ParseFailoverURL(s.addr("c"))
+	realclient.Must(t, err)
+	cluster := redis.NewFailoverClusterClient(options)
+	t.Cleanup(func() { cluster.Close() })
+	cfg.Redis = []redis.UniversalClient{cfg.Redis[0], cfg.Redis[1], cluster}
+	realclient.Connect(t, cfg)
+	s.await(addrs, "lists", exitOK, "cluster 1 (no answer)")
 }
 
 func TestACommaInTheServersPasswordIsExplained(t *testing.T) {
