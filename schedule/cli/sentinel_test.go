@@ -294,3 +294,14 @@ func TestACommaInTheServersPasswordIsExplained(t *testing.T) {
 		t.Errorf("got %+v, want the escape of a comma, and no password", r)
 	}
 }
+
+func TestACommaBetweenSentinelsIsExplained(t *testing.T) {
+	t.Parallel()
+	const group = "redis://127.0.0.1:1?master_name=m&addr=127.0.0.1:2,"
+	for _, rest := range []string{"127.0.0.1:3&db=1", "127.0.0.1:3,127.0.0.1:4&password=secret"} {
+		r := call(t, []string{group + rest}, "nodes")
+		if !strings.Contains(r.errors, "repeat the option addr") || strings.Contains(r.errors, "secret") {
+			t.Errorf("%s: got %+v, want the way to list sentinels, and no password", rest, r)
+		}
+	}
+}
