@@ -166,9 +166,7 @@ func TestFillAGapOfACustomer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBilling(t, database, true)
 		defer func() { b.stop() }()
-		month := func(m time.Month, day int) time.Time {
-			return time.Date(2026, m, day, 0, 0, 0, 0, b.zone)
-		}
+		month := b.midnight
 		b.exec("DROP TABLE invoices;" + b.recipe("Bill each customer"))
 		b.exec("UPDATE customers SET since = $1, suspended = tstzmultirange(tstzrange($2, $3))",
 			b.began, month(time.April, 10), month(time.April, 20))
@@ -197,17 +195,30 @@ func TestFillAGapOfACustomer(t *testing.T) {
 		time.Sleep(time.Until(month(time.June, 1)))
 		b.deploy(job)
 
-		b.exec(`ALTER TABLE invoices RENAME TO periods; CREATE VIEW invoices AS
-			SELECT lower(part) AS since, upper(part) AS until FROM periods, unnest(billed) part`)
-		b.wantBilled(b.began, month(time.April, 10), month(time.April, 20), month(time.May, 1),
-			month(time.May, 10).Add(time.Minute), month(time.June, 1))
+		b.wantCustomerBilled(b.began, month(time.April, 10), month(time.April, 20),
+			month(time.May, 1), month(time.May, 10).Add(time.Minute), month(time.June, 1))
 	})
+}
+
+// wantCustomerBilled is wantBilled for the tables of "Bill each customer". Call it last.
+func (b *billing) wantCustomerBilled(want ...time.Time) {
+	b.Helper()
+	b.exec(`ALTER TABLE invoices RENAME TO periods; CREATE TABLE invoices AS
+		SELECT lower(part) AS since, upper(part) AS until FROM periods, unnest(billed) part;
+		DROP TABLE periods`)
+	b.wantBilled(want...)
+}
+
+// guideStatement returns the SQL of the guide's billCustomer.
+func guideStatement(t testing.TB) string {
+	_, code, _ := strings.Cut(guideSection(t, "Bill each customer"), "ExecContext(ctx, `")
+	statement, _, _ := strings.Cut(code, "`")
+	return statement
 }
 
 // guideBillCustomer returns a job that runs the statement of the guide's billCustomer.
 func guideBillCustomer(t testing.TB) func(context.Context, schedule.Tick) error {
-	_, code, _ := strings.Cut(guideSection(t, "Bill each customer"), "ExecContext(ctx, `")
-	statement, _, _ := strings.Cut(code, "`")
+	statement := guideStatement(t)
 	return func(ctx context.Context, tick schedule.Tick) error {
 		_, err := sqlcheckpoint.Tx(ctx).ExecContext(ctx, statement, tick.Job, tick.Previous, tick.At)
 		return err
@@ -325,6 +336,7 @@ type billing struct {
 	nodes  *redlocktest.Quorum
 	client *redlock.Client
 	stop   func()
+	logger *slog.Logger // of the next deploy
 
 	jobs []schedule.Job
 	rows chan []schedule.Job // always holds the source's rows, unless a call is reading them
@@ -334,7 +346,7 @@ func newBilling(t *testing.T, database server, isRow bool) *billing {
 	zone, err := time.LoadLocation("America/New_York")
 	must(t, err)
 	b := &billing{T: t, isRow: isRow, zone: zone, db: database.open(t), stop: func() {},
-		rows: make(chan []schedule.Job, 1)}
+		rows: make(chan []schedule.Job, 1), logger: slog.New(slog.DiscardHandler)}
 	b.rows <- nil
 	b.until(3, 11)
 	b.store, err = sqlcheckpoint.New(b.db, sqlcheckpoint.Config{Dialect: database.dialect})
@@ -350,6 +362,10 @@ func newBilling(t *testing.T, database server, isRow bool) *billing {
 // at returns an hour of a day in March.
 func (b *billing) at(day, hour int) time.Time {
 	return time.Date(2026, time.March, day, hour, 0, 0, 0, b.zone)
+}
+
+func (b *billing) midnight(m time.Month, day int) time.Time {
+	return time.Date(2026, m, day, 0, 0, 0, 0, b.zone)
 }
 
 func (b *billing) until(day, hour int) { time.Sleep(time.Until(b.at(day, hour))) }
@@ -435,7 +451,7 @@ func (b *billing) setJobs(jobs []schedule.Job) {
 func (b *billing) deploy(jobs ...schedule.Job) {
 	b.stop()
 	b.setJobs(jobs)
-	client, err := b.nodes.Client(redlock.Config{Logger: slog.New(slog.DiscardHandler)})
+	client, err := b.nodes.Client(redlock.Config{Logger: b.logger})
 	must(b.T, err)
 	s, err := schedule.New(client, schedule.WithCheckpoints(b.store),
 		schedule.WithSource(b.source, time.Hour))
