@@ -190,12 +190,14 @@ func (t *tool) steps(d deployLine, list, previous nodeplan.List, switchedOn []st
 	}
 	for _, node := range d.Reset {
 		if redisnode.NamesGroup(node) {
-			node = "the primary of " + node
+			// redis-cli cannot take this address, so the operator must select the database.
+			node = fmt.Sprintf("the primary of %s, in database %d", node, database(node))
 		}
 		step := fmt.Sprintf("On %s, run the Redis command DEL %s\n", node,
 			shellWord(t.prefix+keyspace.Node))
 		if d.PausesLocks {
-			step += "No new lock is granted until the node votes again, after MaxTTL.\n"
+			step += "No new lock is granted until the node votes again, after MaxTTL.\n" +
+				"Redis replicas can lengthen that wait.\n"
 		}
 		steps = append(steps, step+"Repeat until it exits with 0:\n  "+t.suggestWith(previous, "lists"))
 	}

@@ -256,7 +256,8 @@ func TestGroupsTakePartInAChangeOfTheNodes(t *testing.T) {
 	realclient.Lock(t, realclient.Admitted(t, cfg), "report")
 	joining := "-prefix next: -joining " + s.name("c")
 	s.await(all, joining+" lists", exitOK, "This deploy is complete")
-	s.await(all, joining+" lists -to "+old[0], exitOK, "On the primary of "+s.name("a"))
+	s.await(all, joining+" lists -to "+old[0], exitOK,
+		"On the primary of "+s.name("a")+", in database 3, run", "Redis replicas can lengthen")
 	s.await(all, "-prefix next: admit", exitOK, "Leaving out "+s.name("c")+", which is joining")
 }
 
