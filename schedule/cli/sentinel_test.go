@@ -290,19 +290,28 @@ func TestFailoverClientsAndAddressesHaveTheSameListWhileAGroupIsDown(t *testing.
 
 func TestACommaInTheServersPasswordIsExplained(t *testing.T) {
 	t.Parallel()
-	r := call(t, []string{"redis://127.0.0.1:1?master_name=m&password=a," + passwordMark}, "nodes")
-	if !strings.Contains(r.errors, "%2C") || strings.Contains(r.errors, passwordMark) {
-		t.Errorf("got %+v, want the escape of a comma, and no password", r)
+	const group = "redis://127.0.0.1:1?master_name=m&password=a," + passwordMark
+	for _, addrs := range [][]string{
+		{group},
+		{"redis://127.0.0.1:1?master_name=n&addr=127.0.0.1:2", group + "&addr=127.0.0.1:2"},
+	} {
+		r := call(t, addrs, "nodes")
+		if !strings.Contains(r.errors, "%2C") || strings.Contains(r.errors, passwordMark) {
+			t.Errorf("%s: got %+v, want the escape of a comma, and no password", addrs, r)
+		}
 	}
 }
 
 func TestACommaBetweenSentinelsIsExplained(t *testing.T) {
 	t.Parallel()
-	const group = "redis://127.0.0.1:1?master_name=m&addr=127.0.0.1:2,"
-	for _, rest := range []string{"127.0.0.1:3&db=1", "127.0.0.1:3,127.0.0.1:4&password=secret"} {
-		r := call(t, []string{group + rest}, "nodes")
+	for _, query := range []string{
+		"master_name=m&addr=127.0.0.1:2,127.0.0.1:3&db=1",
+		"master_name=m&addr=127.0.0.1:2,127.0.0.1:3,127.0.0.1:4&password=secret",
+		"addr=127.0.0.1:2,127.0.0.1:3&master_name=m&password=secret",
+	} {
+		r := call(t, []string{"redis://127.0.0.1:1?" + query}, "nodes")
 		if !strings.Contains(r.errors, "repeat the option addr") || strings.Contains(r.errors, "secret") {
-			t.Errorf("%s: got %+v, want the way to list sentinels, and no password", rest, r)
+			t.Errorf("%s: got %+v, want the way to list sentinels, and no password", query, r)
 		}
 	}
 }
