@@ -4,6 +4,7 @@ package proctest
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/long"
+	"github.com/quorumlock/quorumlock/internal/testing/realclient"
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/internal/testing/release"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/schedule"
@@ -56,6 +59,9 @@ func TestReleasedReplicasBesideNewOnesRunNoTickTwice(t *testing.T) {
 				var both sync.WaitGroup
 				if slices.Contains(releases[2:], old) {
 					both.Go(func() { t.Run("rolling", func(t *testing.T) { roll(t, old, older, newer) }) })
+				}
+				if old.commit == lastWithoutSinceLine {
+					both.Go(func() { t.Run("pruned", func(t *testing.T) { sharePruned(t, older, newer) }) })
 				}
 				defer both.Wait()
 				upgradeAndRollBack(t, old, older, newer)
@@ -141,6 +147,39 @@ func roll(t *testing.T, old version, older, newer string) {
 			t.Errorf("no row ran on the %s replicas", side)
 		}
 	}
+}
+
+// lastWithoutSinceLine is the last release that does not know the line since; see pruned.lua.
+const lastWithoutSinceLine = "39a94999"
+
+// sharePruned lets both versions count failed ticks in a full list of spans. The old replica must
+// keep the spans and drop the line since, which it cannot update.
+func sharePruned(t *testing.T, older, newer string) {
+	const hash = "ql:h:ql:job:job-0"
+	c := newCluster(t, 4*time.Second)
+	spans := "miss 1 5 5 " // eight real incidents would take over an hour
+	for i := range 7 {
+		spans += fmt.Sprintf("\nlost 1 %d %[1]d ", (i+1)*1_000_000)
+	}
+	for _, n := range c.nodes {
+		realclient.Do(t, n, "HSET", hash, "pruned", spans)
+	}
+	// A busy machine adds spans of missed ticks, so only the newest of those above must stay.
+	const eightSpans, newest = `^(\w+ \d+ \d+ \d+ .*\n){8}`, "lost 1 7000000 7000000 \n"
+	runUntil := func(binary, name, lastLine string) {
+		r := c.start(binary, name, "-fail", "-mixed") // without options, the history is short
+		want := regexp.MustCompile(eightSpans + lastLine + "$")
+		differs := func(n *redisproc.Node) bool {
+			list := realclient.Do(t, n, "HGET", hash, "pruned") + "\n"
+			return !want.MatchString(list) || !strings.Contains(list, newest)
+		}
+		c.await(name+" to write "+want.String(),
+			func() bool { return !slices.ContainsFunc(c.nodes, differs) })
+		c.shutDown(r)
+	}
+	runUntil(newer, "new-1", `since:6,\d+,5\n`) // the failures have displaced the missed tick
+	runUntil(older, "old", "")
+	runUntil(newer, "new-2", `since:\d000000,\d+,\d000000\n`) // the end of the oldest span
 }
 
 // rowPeriod is the interval and the spread of the rows in testdata/replica/rows.go.

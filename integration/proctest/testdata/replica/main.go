@@ -6,6 +6,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -25,6 +26,7 @@ var (
 	crontab = flag.String("crontab", "* * * * * *", "crontab with seconds; # is 3 x the job's number")
 	jobs    = flag.Int("jobs", 1, "number of jobs")
 	takes   = flag.Duration("takes", 0, "duration of each run")
+	fail    = flag.Bool("fail", false, "each run returns an error")
 	ttl     = flag.Duration("ttl", 0, "TTL of the client's locks")
 )
 
@@ -66,6 +68,9 @@ func run(ctx context.Context, tick schedule.Tick) error {
 		time.Sleep(20 * time.Millisecond)
 	}
 	write("ended", tick, worked)
+	if *fail {
+		return errors.New("no route")
+	}
 	return context.Cause(ctx)
 }
 
