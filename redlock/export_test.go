@@ -20,7 +20,7 @@ func (c *Client) HeldLocks() int {
 // it.
 func (c *Client) Enqueue(name string, n int) (leave []func()) {
 	for range n {
-		entry := c.queues.join(name)
+		entry := c.queues.join(name, time.Now())
 		leave = append(leave, func() { c.queues.leave(name, entry) })
 	}
 	return leave

@@ -198,3 +198,51 @@ func TestABacklogOfDoAllDoesNotDelayACallForALaterName(t *testing.T) {
 		all.Wait()
 	})
 }
+
+// DoAll wins "a" at 1 s, and gets to "c" at 3 s. By then, other calls of its client wait for "c".
+func TestDoAllKeepsItsPlaceAmongTheCallsOfItsOwnClient(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		callsAt []time.Duration
+		want    []string
+	}{
+		"later calls": {[]time.Duration{1500 * time.Millisecond, 2 * time.Second},
+			[]string{"DoAll", "1.5s", "2s"}},
+		"an earlier and a later call": {[]time.Duration{500 * time.Millisecond, 2 * time.Second},
+			[]string{"500ms", "DoAll", "2s"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, 3, func(f *fixture) {
+				u, rival := f.userAt(time.Millisecond), f.userAt(time.Millisecond)
+				var all sync.WaitGroup
+				all.Go(func() { f.wantErr(rival.Do(f.Context(), "b", workFor(3*time.Second))) })
+				all.Go(func() { f.wantErr(rival.Do(f.Context(), "c", workFor(4*time.Second))) })
+				served := make(chan string, len(tc.want))
+				for _, at := range tc.callsAt {
+					all.Go(func() {
+						time.Sleep(at)
+						f.wantErr(u.Do(f.Context(), "c", func(context.Context, *redlock.Lock) error {
+							served <- at.String()
+							return nil
+						}))
+					})
+				}
+				time.Sleep(time.Second)
+				began := time.Now()
+				names := []string{"a", "b", "c"}
+				f.wantErr(u.DoAll(f.Context(), names, func(context.Context, []*redlock.Lock) error {
+					served <- "DoAll"
+					return nil
+				}))
+				all.Wait()
+				if got := []string{<-served, <-served, <-served}; !slices.Equal(got, tc.want) {
+					f.Errorf("the calls were served in the order %q, want %q", got, tc.want)
+				}
+				if took := time.Since(began); took > 3100*time.Millisecond {
+					f.Errorf("the calls took %v, want 3 s and a few round trips", took)
+				}
+			})
+		})
+	}
+}

@@ -3,6 +3,7 @@ package redlock
 import (
 	"runtime"
 	"testing"
+	"time"
 	"weak"
 )
 
@@ -12,9 +13,9 @@ func TestWaitQueueDropsRemovedEntries(t *testing.T) {
 	t.Parallel()
 	var all waitQueues
 	var left []weak.Pointer[queueEntry]
-	last := all.join("k")
+	last := all.join("k", time.Now())
 	for range 100 {
-		next := all.join("k")
+		next := all.join("k", time.Now())
 		all.leave("k", last)
 		last = next
 		left = append(left, weak.Make(next))
