@@ -69,7 +69,7 @@ func (s *cluster) story(now time.Time, v *verdict) story {
 func (story) TTLNote() string { return strings.Join(ttlNote, " ") }
 
 const premise = "All replicas have the same jobs. A tick is one scheduled time of a job," +
-	" and by default starts at most once, whatever fails."
+	" and by default starts at most once, even if replicas and nodes fail."
 
 // replicaStates needs s.mu. A long list leaves out the replicas that have exited.
 func (s *cluster) replicaStates() (all []member) {
