@@ -64,6 +64,12 @@ var prunedCases = []testCase{
 		f.wantSpansSince(script.SpansSince{Miss: 5, Lost: 5, Fail: 5})
 		count(script.OutcomeLost, 11)
 		f.wantSpansSince(script.SpansSince{Miss: 6, Lost: 5, Fail: 5})
+
+		// The record of a release has no full list, so this pins the stored form of the last line.
+		f.Data.SetHash(f.keys.Hash, map[string]string{"pruned": old + "\nsince:1,2,3"}, time.Hour)
+		f.wantSpansSince(script.SpansSince{Miss: 1, Lost: 2, Fail: 3})
+		count(script.OutcomeLost, 12)
+		f.wantSpansSince(script.SpansSince{Miss: 6, Lost: 2, Fail: 3})
 	}},
 	{"a hold keeps and lists ticks until it expires", func(f *fixture) {
 		hold := func(at, ttl int) {

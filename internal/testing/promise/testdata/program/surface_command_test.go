@@ -125,6 +125,8 @@ func TestSurfaceOfTheCommand(t *testing.T) {
 	up.run("nodes, the wait ends", "nodes", "-wait", "2m", "-prefix", "brief:")
 	up.run("nodes, the wait reaches its limit", "nodes", "-wait", "0s")
 	down.run("nodes, the wait finds no quorum", "nodes", "-wait", "0s")
+	group := fmt.Sprintf("redis://:a@%s/0?addr=%[1]s&master_name=jobs&password=b", addrs[3])
+	shell{t, []string{group}}.run("nodes, a Sentinel group is down", "nodes")
 	all.run("inspect, held", "inspect", "held")
 	all.run("inspect, free", "inspect", "other")
 	all.run("watch", "watch", "held", "-for", "3s", "-every", "1s")
