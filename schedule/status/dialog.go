@@ -102,7 +102,7 @@ func (v view) usualConfirmation(j *job, c command.Command) dialog {
 	case command.Pause:
 		ask("Pause "+name+"?", "Pause it",
 			"No replica starts a tick until you resume the job. A run in progress continues.",
-			"Paused ticks are not caught up, and the job's alerts are silent during the pause.")
+			"Paused ticks are not caught up. Alerts about the job's failures are silent meanwhile.")
 		d.Form.AsksReason = true
 	case command.Resume:
 		ask("Resume "+name+"?", "Resume it",

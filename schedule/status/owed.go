@@ -179,7 +179,8 @@ var exactlyOnceEffects = map[string][]string{
 		"The request is refused while an earlier tick is owed."},
 	command.Pause: {
 		"No replica starts a tick until you resume the job. A run in progress continues.",
-		"The pause only delays ticks: all of them run when you resume. Alerts are silent until then."},
+		"The pause only delays ticks: all of them run when you resume." +
+			" Alerts about owed ticks are silent until then."},
 	command.Resume: {
 		"All owed ticks run, oldest first, unless you give them up before you resume."},
 	command.Rerun: {"One replica tries the tick now, even if the job is paused."},
