@@ -13,8 +13,8 @@ import (
 // FAILOVER. It returns when the cluster is settled. If the election fails, as it may on a busy
 // machine, Redis would repeat it only after four node timeouts. Failover then uses Takeover.
 func (c *Cluster) Failover(ctx context.Context, replica *Node) error {
-	if _, err := replica.Do(ctx, "CLUSTER", "FAILOVER"); err != nil {
-		return replica.wrap("fail over to", err)
+	if err := c.startFailover(ctx, replica); err != nil {
+		return err
 	}
 	election, cancel := context.WithTimeout(ctx, 6*time.Second) // Redis gives up after five
 	defer cancel()
@@ -26,6 +26,15 @@ func (c *Cluster) Failover(ctx context.Context, replica *Node) error {
 		return c.Takeover(ctx, replica)
 	}
 	return nil
+}
+
+// startFailover repeats the command while the replica refuses it. It does so whenever its link to
+// the primary on the cluster bus is closed, even if it reconnects a moment later.
+func (c *Cluster) startFailover(ctx context.Context, replica *Node) error {
+	return c.await(ctx, "fail over to "+replica.Addr(), func(ctx context.Context) error {
+		_, err := replica.Do(ctx, "CLUSTER", "FAILOVER")
+		return err
+	})
 }
 
 // Takeover promotes a replica without its primary and without an election, by CLUSTER FAILOVER
