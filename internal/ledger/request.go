@@ -190,32 +190,32 @@ func DecideFirstRun(
 	return vote.DecideTick(reads, abandoned)
 }
 
-// rerunFloors returns, for each tick that has a rerun record on some node, the smallest fencing
+// rerunCutoffs returns, for each tick that has a rerun record on some node, the smallest fencing
 // token that readers do not ignore. A rerun's commit deletes the earlier result only on the nodes
 // that it reaches. The result is nil if there is no rerun.
-func rerunFloors(jobs []*script.Job) (floors map[int64]uint64) {
+func rerunCutoffs(jobs []*script.Job) (cutoffs map[int64]uint64) {
 	for _, j := range jobs {
 		for _, t := range ticksOf(j) {
 			if !IsRerun(t.Record.Owner) {
 				continue
 			}
-			_, floor := parseRerun(t.Record.Owner)                          // Q17
+			_, cutoff := parseRerun(t.Record.Owner)                         // Q17
 			if mayHaveMajority(t.Record.Owner, t.At, readsOf(jobs, t.At)) { // Q14 to Q16
-				floor = max(floor, t.Record.Fencing)
+				cutoff = max(cutoff, t.Record.Fencing)
 			}
-			if floors == nil {
-				floors = make(map[int64]uint64)
+			if cutoffs == nil {
+				cutoffs = make(map[int64]uint64)
 			}
-			floors[t.At] = max(floors[t.At], floor)
+			cutoffs[t.At] = max(cutoffs[t.At], cutoff)
 		}
 	}
-	return floors
+	return cutoffs
 }
 
-// hideReplaced returns the nodes' records without the results and attempts below the floors. It
+// hideReplaced returns the nodes' records without the results and attempts below the cutoffs. It
 // does not modify jobs.
-func hideReplaced(jobs []*script.Job, floors map[int64]uint64) []*script.Job {
-	if len(floors) == 0 {
+func hideReplaced(jobs []*script.Job, cutoffs map[int64]uint64) []*script.Job {
+	if len(cutoffs) == 0 {
 		return jobs
 	}
 	visible := make([]*script.Job, len(jobs))
@@ -227,10 +227,10 @@ func hideReplaced(jobs []*script.Job, floors map[int64]uint64) []*script.Job {
 		job.Ticks = slices.Clone(j.Ticks)
 		visible[i] = &job
 		for k, t := range job.Ticks {
-			switch floor := floors[t.At]; {
-			case t.Result.Fencing < floor:
+			switch cutoff := cutoffs[t.At]; {
+			case t.Result.Fencing < cutoff:
 				job.Ticks[k].Result = script.RunResult{}
-			case t.Result.Outcome == script.OutcomeLost && t.LastAttempt().Fencing < floor: // Q18
+			case t.Result.Outcome == script.OutcomeLost && t.LastAttempt().Fencing < cutoff: // Q18
 				job.Ticks[k].Result.Err = ""
 			}
 		}

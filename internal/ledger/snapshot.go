@@ -17,9 +17,9 @@ type Snapshot struct {
 	// then counts as having data for all ticks since it was last empty.
 	TrustRestored bool
 
-	nodes  []*script.Job // nil for a node that did not answer
-	ticks  []map[int64]script.Tick
-	floors map[int64]uint64 // see rerunFloors
+	nodes   []*script.Job // nil for a node that did not answer
+	ticks   []map[int64]script.Tick
+	cutoffs map[int64]uint64 // see rerunCutoffs
 }
 
 // MaxTicks is the maximum number of recent ticks that one read returns. Ticks requested by their
@@ -29,9 +29,9 @@ const MaxTicks = 100
 // NewSnapshot indexes each node's record of a job. A nil entry is a node that did not answer.
 // Results that a rerun has replaced are left out.
 func NewSnapshot(jobs []*script.Job) Snapshot {
-	floors := rerunFloors(jobs)
-	jobs = hideReplaced(jobs, floors)
-	r := Snapshot{nodes: jobs, ticks: make([]map[int64]script.Tick, len(jobs)), floors: floors}
+	cutoffs := rerunCutoffs(jobs)
+	jobs = hideReplaced(jobs, cutoffs)
+	r := Snapshot{nodes: jobs, ticks: make([]map[int64]script.Tick, len(jobs)), cutoffs: cutoffs}
 	for i, j := range jobs {
 		r.ticks[i] = make(map[int64]script.Tick)
 		for _, t := range ticksOf(j) {
@@ -199,7 +199,7 @@ func (r Snapshot) HasRecord(at int64, replica string) bool {
 	return slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool {
 		owner := cmp.Or(ticks[at].LastAttempt().Owner, ticks[at].Record.Owner)
 		token := cmp.Or(ticks[at].LastAttempt().Fencing, ticks[at].Record.Fencing)
-		return owner != "" && token >= r.floors[at] && vote.Identity(owner) == replica
+		return owner != "" && token >= r.cutoffs[at] && vote.Identity(owner) == replica
 	})
 }
 

@@ -53,13 +53,13 @@ func (s *State) possibleRecord(
 	return newest
 }
 
-// floor returns the smallest token that a reader of a set of nodes does not ignore.
-func (m *model) floor(s *State, set bitset.Set) (floor token) {
+// cutoff returns the smallest token that a reader of a set of nodes does not ignore.
+func (m *model) cutoff(s *State, set bitset.Set) (cutoff token) {
 	if m.Rules.HideBeforeReplaced {
-		_, floor = s.reruns(set)
+		_, cutoff = s.reruns(set)
 	}
 	if !m.Rules.HideOlder {
-		return floor
+		return cutoff
 	}
 	seen, read := *s, set
 	if !m.Rules.CountSilent { // the reader takes a silent node for an empty one
@@ -73,7 +73,7 @@ func (m *model) floor(s *State, set bitset.Set) (floor token) {
 	if m.Rules.CountRestarted {
 		read &= seen.intact()
 	}
-	return max(floor, seen.possibleRecord(set, read, 0, intent.isRerun))
+	return max(cutoff, seen.possibleRecord(set, read, 0, intent.isRerun))
 }
 
 // results summarizes the run results on a set of nodes.
@@ -82,16 +82,16 @@ type results struct {
 	lost         bool
 }
 
-// results returns the run results on a set of nodes, without those older than floor.
-func (m *model) results(s *State, set bitset.Set, floor token) (r results) {
+// results returns the run results on a set of nodes, without those older than cutoff.
+func (m *model) results(s *State, set bitset.Set, cutoff token) (r results) {
 	for i, n := range s.nodes {
 		switch {
-		case !set.Has(i) || n.result == 0 || n.result < floor:
+		case !set.Has(i) || n.result == 0 || n.result < cutoff:
 		case n.ended:
 			r.ended = max(r.ended, n.result)
 		default:
 			r.lost = r.lost || n.result != n.retry
-			if n.retry >= floor || !m.Rules.HideRetryInLost {
+			if n.retry >= cutoff || !m.Rules.HideRetryInLost {
 				r.retry = max(r.retry, n.retry)
 			}
 		}
@@ -108,8 +108,8 @@ type status struct {
 
 // status returns what a reader shows if a set of nodes answers.
 func (m *model) status(s *State, set bitset.Set) status {
-	floor := m.floor(s, set)
-	r := m.results(s, set, floor)
+	cutoff := m.cutoff(s, set)
+	r := m.results(s, set, cutoff)
 	read := set & s.where(func(n *node) bool { return !n.wiped || n.record != 0 })
 	taken, free := s.decide(set, read, 0)
 	switch {
@@ -117,11 +117,11 @@ func (m *model) status(s *State, set bitset.Set) status {
 		return status{true, r.ended, true}
 	case r.retry != 0:
 		return status{true, r.retry, r.lost}
-	case taken != 0 && taken >= floor:
+	case taken != 0 && taken >= cutoff:
 		awaitsRetry := m.Retry && s.claims[taken].intent == toRunFirst && !r.lost
 		return status{true, taken, !awaitsRetry}
-	case floor != 0, free, r.lost:
-		return status{true, floor, true}
+	case cutoff != 0, free, r.lost:
+		return status{true, cutoff, true}
 	}
 	return status{}
 }

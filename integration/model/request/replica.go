@@ -77,7 +77,7 @@ func (m *model) claimForTick(s *State, set, own bitset.Set, steps *search.Steps[
 		}
 		sendCommits(*s, claim{intent: toRunFirst}, set, to, steps)
 	}
-	r := m.results(s, set, m.floor(s, set))
+	r := m.results(s, set, m.cutoff(s, set))
 	switch {
 	case !m.Late, r.ended != 0, taken != 0 && s.claims[taken].intent == toReportMissed:
 	case free && r == results{}:
