@@ -120,7 +120,7 @@ func TestRerunSilencesNoLaterTick(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		f.must(old.Shutdown(context.Background()))
 		f.replica("new", fails, WithSpread(10*time.Minute))
-		f.tick = spec.GridFloor(time.Now().Add(4*offset), offset)
+		f.tick = spec.LastOnGrid(time.Now().Add(4*offset), offset)
 		f.sleepUntilTick(second)
 		f.rerun()
 		f.sleepUntilTick(offset + second)

@@ -238,7 +238,7 @@ func (f *fleet) startWinner(interval time.Duration) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var ended sync.WaitGroup
 	ended.Go(func() {
-		for at := spec.GridFloor(time.Now(), interval).Add(interval); ; at = at.Add(interval) {
+		for at := spec.LastOnGrid(time.Now(), interval).Add(interval); ; at = at.Add(interval) {
 			if !clock.Sleep(ctx, time.Until(at)) {
 				return
 			}

@@ -30,7 +30,7 @@ func TestBindWarnsAboutIntervalJobs(t *testing.T) {
 			t.Fatal(err)
 		}
 		const day, count = 24 * time.Hour, 3
-		time.Sleep(time.Until(spec.GridFloor(f.Began, day).Add(61 * time.Minute)))
+		time.Sleep(time.Until(spec.LastOnGrid(f.Began, day).Add(61 * time.Minute)))
 		p := f.ReplicaOn(c, "a")
 		p.Job("counted", gocron.DurationJob(day), day, 0)
 		p.Job("daily", gocron.DailyJob(1, gocron.NewAtTimes(gocron.NewAtTime(1, 0, 0))), day, 0)

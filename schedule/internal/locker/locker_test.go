@@ -140,7 +140,7 @@ func TestUpdatedJobs(t *testing.T) {
 			for i, p := range all {
 				task := func() {
 					f.Record.Begin(ticktest.Run{Job: "job", Replica: p.Name,
-						At: spec.GridFloor(time.Now(), interval)})()
+						At: spec.LastOnGrid(time.Now(), interval)})()
 				}
 				if _, err := p.Update(jobs[i].ID(), when(), gocron.NewTask(task),
 					gocron.WithName("job")); err != nil {
@@ -177,7 +177,7 @@ func TestLimitedRuns(t *testing.T) {
 		for _, name := range lockertest.Names(3) {
 			p := f.Replica(name)
 			if _, err := p.NewJob(lockertest.EverySecond(), gocron.NewTask(func(ctx context.Context) {
-				at := spec.GridFloor(time.Now(), time.Second)
+				at := spec.LastOnGrid(time.Now(), time.Second)
 				defer f.Record.Begin(ticktest.Run{Job: "job", Replica: name, At: at})()
 				time.Sleep(300 * time.Millisecond)
 				if err := ctx.Err(); err != nil {

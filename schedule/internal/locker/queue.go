@@ -28,7 +28,7 @@ func (r *tracker) oldestQueued(t *trackedJob) time.Time {
 	case t.nextLock.IsZero(), t.awaitsLock(r.config.Now()):
 		return time.Time{}
 	case t.Unaligned:
-		return spec.GridFloor(t.nextLock, t.policy.Interval)
+		return spec.LastOnGrid(t.nextLock, t.policy.Interval)
 	}
 	return t.nextLock
 }

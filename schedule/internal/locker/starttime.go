@@ -60,7 +60,7 @@ func (j Job) phase(times gocronx.RunTimes) time.Duration {
 	if j.policy.Interval == 0 || times.Empty() {
 		return 0
 	}
-	return times.All[0].Sub(spec.GridFloor(times.All[0], j.policy.Interval))
+	return times.All[0].Sub(spec.LastOnGrid(times.All[0], j.policy.Interval))
 }
 
 // localOffset returns the offset with which Tick.Local gives the due time of an interval. It is

@@ -177,5 +177,5 @@ type everyThreeMinutes struct{}
 func (everyThreeMinutes) IsValid(string, *time.Location, time.Time) error { return nil }
 
 func (everyThreeMinutes) Next(last time.Time) time.Time {
-	return spec.GridFloor(last, 3*time.Minute).Add(3 * time.Minute)
+	return spec.LastOnGrid(last, 3*time.Minute).Add(3 * time.Minute)
 }

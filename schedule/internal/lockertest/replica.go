@@ -54,7 +54,7 @@ func (p *Replica) Job(
 	p.Fleet.Helper()
 	task := func() {
 		defer p.Fleet.Record.Begin(ticktest.Run{Job: name, Replica: p.Name,
-			At: spec.GridFloor(time.Now(), interval)})()
+			At: spec.LastOnGrid(time.Now(), interval)})()
 		time.Sleep(takes)
 	}
 	j, err := p.NewJob(when, gocron.NewTask(task), append(opts, gocron.WithName(name),

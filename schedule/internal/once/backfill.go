@@ -43,7 +43,7 @@ func (p plan) splitsPeriod(c Checkpoint) bool {
 
 // periodStart returns the start of the period that contains t.
 func (p plan) periodStart(t time.Time, runs []ledger.Run) time.Time {
-	start := p.floor(t)
+	start := p.lastTime(t)
 	for _, r := range slices.Backward(runs) {
 		if r.HasCheckpoint && r.Status == ledger.StatusDone && !r.At.After(t) && !r.At.Before(start) {
 			return r.At // it may be a manual run, or a tick of a former schedule

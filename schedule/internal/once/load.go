@@ -136,7 +136,7 @@ func (j *Job) firstCheckpoint(ctx context.Context, p plan) (Checkpoint, error) {
 		return c, err
 	}
 	// Most jobs have committed their last tick, and a peek shows that at little cost.
-	last := p.floor(p.original().added.Add(-p.delay))
+	last := p.lastTime(p.original().added.Add(-p.delay))
 	if !last.IsZero() && ledger.HasCheckpoint(j.peek(ctx, last).Owner) {
 		if startsWhenStored {
 			c = p.startingAt(c, last)

@@ -17,8 +17,8 @@ const maxPeriod = 10 * 365 * 24 * time.Hour
 // maxStandbyLag is how much a failover is assumed to lose.
 const maxStandbyLag = time.Minute
 
-// floor returns the newest scheduled time up to t, or zero. It ignores Since and WithStartAt.
-func (p plan) floor(t time.Time) time.Time {
+// lastTime returns the newest scheduled time up to t, or zero. It ignores Since and WithStartAt.
+func (p plan) lastTime(t time.Time) time.Time {
 	all, end := p.spec.WithoutStart(), wholeMs(t).Add(ms-1)
 	for _, window := range []time.Duration{time.Hour, 32 * 24 * time.Hour, maxPeriod} {
 		if last := all.LastTime(end.Add(-window), end); !last.IsZero() {
@@ -40,7 +40,7 @@ func (p plan) initial() Checkpoint {
 	case p.since.After(c.Done):
 		return p.startingAt(c, p.since)
 	}
-	return p.startingAt(c, clock.Later(p.since, p.floor(c.Done)))
+	return p.startingAt(c, clock.Later(p.since, p.lastTime(c.Done)))
 }
 
 // startsWhenStored reports whether nothing in a recurring job says where its first period starts.
@@ -55,7 +55,7 @@ func (p plan) continuing(c Checkpoint, runs []ledger.Run) Checkpoint {
 		switch at := p.scheduledTime(r); {
 		case at.After(c.Done):
 		case r.HasCheckpoint: // deleting its checkpoint has given up the ticks since then
-			return p.startingAt(c, clock.Later(at, p.floor(c.Done)))
+			return p.startingAt(c, clock.Later(at, p.lastTime(c.Done)))
 		case !r.Manual:
 			return p.startingAt(c, at)
 		}
@@ -103,7 +103,7 @@ func (p plan) replacement(known Checkpoint, now time.Time) Checkpoint {
 		c = p.initial()
 	} else if p.isInFuture(known, now) || late >= maxReach || late >= 0 && hasCommit {
 		c = p.through(now.Add(-p.delay))
-		c = p.startingAt(c, p.floor(c.Done))
+		c = p.startingAt(c, p.lastTime(c.Done))
 	}
 	return c.asReplacement()
 }
@@ -144,7 +144,7 @@ func (p plan) isOldName(other spec.Bounds, _ time.Time) bool {
 
 // isNewName reports whether another job starts where this one stops, and continues its periods.
 func (p plan) isNewName(other spec.Bounds, since time.Time) bool {
-	return other.StartAt.Equal(p.stop()) && (since.IsZero() || since.Equal(p.floor(p.stop())))
+	return other.StartAt.Equal(p.stop()) && (since.IsZero() || since.Equal(p.lastTime(p.stop())))
 }
 
 // dropsTicks reports whether Since or WithStartAt gives up a tick that the checkpoint owes.
@@ -166,7 +166,7 @@ func (p plan) previous(c Checkpoint) time.Time {
 	// The checkpoint of a new job does not depend on WithStartAt, which may still be corrected.
 	awaitsStart := startAt.After(start) && start.After(p.since) && p.isPassed(c.Done)
 	if awaitsStart || c.owesBefore(startAt) {
-		start = clock.Later(start, p.floor(startAt.Add(-ms)))
+		start = clock.Later(start, p.lastTime(startAt.Add(-ms)))
 	}
 	if since := p.resumesAt(c); since.After(start) {
 		start = clock.Earlier(since, p.oldest(c).Add(-ms))
@@ -176,5 +176,5 @@ func (p plan) previous(c Checkpoint) time.Time {
 
 // holdsBackTick reports whether the row's Since leaves out a scheduled time after t.
 func (p plan) holdsBackTick(t time.Time) bool {
-	return !p.since.IsZero() && p.floor(p.earliest().Add(-ms)).After(t)
+	return !p.since.IsZero() && p.lastTime(p.earliest().Add(-ms)).After(t)
 }

@@ -37,7 +37,7 @@ func (j *Job) Skip(ctx context.Context, through time.Time) error {
 				defer hold.Unlock(context.WithoutCancel(ctx))
 			}
 		}
-		last := clock.Later(p.oldest(c), p.floor(through))
+		last := clock.Later(p.oldest(c), p.lastTime(through))
 		from = c
 		to = p.keepBackfill(c, p.past(last), j.now())
 		if err = j.move(ctx, from, to, "Skip"); err == nil {

@@ -28,10 +28,10 @@ func (g grid) after(last time.Time) time.Time {
 	if !g.from.Before(maxGridTime) {
 		return gocronx.Never
 	}
-	if next := GridFloor(last, g.interval).Add(g.interval); !next.Before(g.from) {
+	if next := LastOnGrid(last, g.interval).Add(g.interval); !next.Before(g.from) {
 		return next
 	}
-	first := GridFloor(g.from, g.interval)
+	first := LastOnGrid(g.from, g.interval)
 	if first.Before(g.from) {
 		first = first.Add(g.interval)
 	}
@@ -77,8 +77,8 @@ func sameWallClock(a, b time.Time) bool {
 	return wallClock(a).Unix() == wallClock(b).Unix()
 }
 
-// GridFloor returns the last multiple of the interval since the epoch that is not after t.
-func GridFloor(t time.Time, interval time.Duration) time.Time {
+// LastOnGrid returns the last multiple of the interval since the epoch that is not after t.
+func LastOnGrid(t time.Time, interval time.Duration) time.Time {
 	nanos := t.UnixNano()
 	remainder := nanos % int64(interval)
 	if remainder < 0 {

@@ -179,7 +179,7 @@ func (db *database) failOver() {
 // periodViolations checks the three rows. The caller holds the database's mutex.
 func (db *database) periodViolations() []string {
 	whole := func(every time.Duration) period {
-		return period{db.start, spec.GridFloor(db.end().Add(-1), every)}
+		return period{db.start, spec.LastOnGrid(db.end().Add(-1), every)}
 	}
 	edited := whole(db.every)
 	if db.since.After(edited.through) {
