@@ -10,11 +10,18 @@ import (
 
 // This file decides whether a row's later Since gives up the time before it. It is pure.
 //
-// A row gets a new Since when it is edited, and when it is enabled again. Only the latter leaves a
-// gap, and only on this evidence:
+// A row gets a new Since when it is edited, and when it is enabled again after an absence. A row is
+// absent while its Source leaves it out, and after its WithStopAt. Unless they say otherwise, the
+// examples here are about an hourly row that is done through 09:00, and gets a Since of 11:30:
+//
+//   - After an edit, the next period must start at 09:00, or no tick covers 09:00 to 11:30.
+//   - After an absence, it must start at 11:30, or the customer is billed for the absence.
+//
+// The row looks the same in both cases. The rule is that a later Since leaves a gap only on
+// evidence of an absence. There are three kinds:
 //
 //   - The replica has seen the row absent after its checkpoint, or past its WithStopAt (Origin).
-//   - The checkpoint has no tick left, and scheduled times have passed since (plan.firstLapsed).
+//   - The checkpoint has no tick left, and scheduled times have passed since (plan.wasRenewedLate).
 //   - The replica has just started, and the nodes show the absence (plan.wasAbsent).
 //
 // Otherwise the next period starts where the last one ended. The replica stores either result in
@@ -27,25 +34,54 @@ const maxSinceLag = 5 * time.Second
 // Otherwise it returns zero.
 func (p plan) enabledAt(c Checkpoint) time.Time {
 	at := p.enabled
-	if at.IsZero() && p.former == nil && p.firstLapsed(c).Before(p.earliest()) {
+	if at.IsZero() && p.wasRenewedLate(c) {
 		at = wholeMs(p.since)
 	}
-	if c.hasReached(at) {
-		return time.Time{}
-	}
-	// A tick that an edit has kept, or that its spread still delays, runs before the gap.
-	if first := p.oldestAfter(c, c.Done); first.Before(at) && !first.Before(c.Next) &&
-		!c.owesBefore(p.original().earliest()) {
+	if c.hasReached(at) || p.runsTickBeforeGap(c, at) {
 		return time.Time{}
 	}
 	return at
 }
 
+// wasRenewedLate reports whether a row had no tick left, and got new ticks only after a scheduled
+// time had passed. If the row stopped at 09:50, that time is 10:00. Without such evidence, every
+// edit that this replica has not seen would leave a gap.
+func (p plan) wasRenewedLate(c Checkpoint) bool {
+	// A replica that saw the edit knows whether the row had stopped; see Job.inherit. Suppose that
+	// the row is renewed at 09:45, with a tick every ten minutes. The checkpoint suggests that 09:10
+	// has passed without a tick, but the row was never absent.
+	if sawEdit := p.former != nil; sawEdit {
+		return false
+	}
+	return p.firstLapsed(c).Before(p.earliest())
+}
+
+// runsTickBeforeGap reports whether a tick must run before the checkpoint moves to enabled, the
+// time at which the row has returned. That move would give up the tick.
+//
+// For example, the row stops at 10:30 while its tick of 10:00 keeps failing. The renewal at 11:30
+// keeps that tick. A tick that WithSpread still delays when the row returns is kept too.
+func (p plan) runsTickBeforeGap(c Checkpoint, enabled time.Time) bool {
+	first := p.oldestAfter(c, c.Done)
+	isOwed := !first.Before(c.Next)
+	if !isOwed || !first.Before(enabled) {
+		return false
+	}
+	// There is one exception. Suppose that the row is disabled at 09:50, and that WithSpread delays
+	// its ticks by 40 minutes. At 11:30 the tick of 11:00 is still delayed, but Since has given up
+	// the tick of 10:00. A run of 11:00 would cover the time from 09:00, and so bill the absence.
+	givesUpOlderTick := c.owesBefore(p.original().earliest())
+	return !givesUpOlderTick
+}
+
 // firstLapsed returns the first scheduled time after the last tick of a job that had ended, and is
 // renewed. It ignores Since and WithStartAt. For any other job it returns gocronx.Never.
 func (p plan) firstLapsed(c Checkpoint) time.Time {
-	if c.Next.Before(gocronx.Never) || p.spec.IsOneTime() ||
-		!p.oldestAfter(c, c.Done).Before(gocronx.Never) {
+	hadEnded := !c.Next.Before(gocronx.Never)
+	if !hadEnded || p.spec.IsOneTime() {
+		return gocronx.Never
+	}
+	if isRenewed := p.oldestAfter(c, c.Done).Before(gocronx.Never); !isRenewed {
 		return gocronx.Never
 	}
 	return p.unbounded().after(c.Done)
@@ -57,26 +93,66 @@ func (p plan) unbounded() plan { return plan{spec: p.spec.WithoutStart()} }
 // wasAbsent reports whether a row was absent between its checkpoint and its Since. seen means that
 // this replica has seen it absent after the checkpoint.
 func (p plan) wasAbsent(c Checkpoint, read ledger.Snapshot, description string, seen bool) bool {
+	// An absence can also follow the Since. Suppose that the row is edited at 11:30, deleted at
+	// 11:40, and restored with the same Since. A report of 11:35 shows that the row still owed its
+	// ticks after the edit. So even a replica that saw the absence must not give them up.
+	reported := p.lastReportedOwing(read)
+	if reported.After(p.since) {
+		return false
+	}
+	if seen {
+		return true
+	}
+	// Other times explain the Since as an edit, unless a replica saw the row deleted before them.
+	if hasNewTimes, wasDeleted := read.ScheduleReplaced(description, c.Done); hasNewTimes {
+		return wasDeleted
+	}
+	// A later Since with the same times says that the row was disabled; see schedule.Job. But an
+	// application may also raise Since with every edit, so the nodes must confirm the absence.
+	return p.canRuleOutEdit(c, read) && !p.showsPresence(c, read, reported)
+}
+
+// lastReportedOwing returns when a replica last reported to the nodes that the row owes ticks. It
+// returns zero unless one of those ticks precedes the row's Since.
+//
+// Suppose that the row returns at 11:30 while its checkpoint cannot be loaded. Replicas then report
+// the tick of 12:00. That says nothing about the time before 11:30, and must not hide the absence.
+func (p plan) lastReportedOwing(read ledger.Snapshot) time.Time {
 	oldest, reported := read.LastReport()
 	if !oldest.Before(p.earliest()) {
-		reported = time.Time{}
+		return time.Time{}
 	}
-	switch replaced, stopped := read.ScheduleReplaced(description, c.Done); {
-	case reported.After(p.since):
-		return false // the row has owed earlier ticks since then, so any absence came later
-	case seen:
-		return true
-	case replaced:
-		return stopped // a replica saw it deleted before it got other times
-	}
-	// The row has kept its times, so its Since belongs to no edit. Replicas must have left it alone.
+	return reported
+}
+
+// canRuleOutEdit reports whether the records show that the row has kept its times. Without
+// this check, an edit could pass for an absence, and no tick would cover the time before its Since.
+func (p plan) canRuleOutEdit(c Checkpoint, read ledger.Snapshot) bool {
+	// If Redis is wiped at 11:45, the nodes show neither an edit at 11:30 nor the runs before it.
 	kept := read.DataSince() // if the job's records have expired, the time of its last claim
-	isComplete := !kept.IsZero() && kept.Before(p.due(c.Done).Add(maxPoll))
-	// The nodes forget a job's schedule after a week, so the checkpoint must fit the times too.
-	fits := c.owesFrom(p.unbounded().after(c.Done))
-	return isComplete && fits && !read.Pause().Pause().InForce() &&
-		p.since.Sub(reported) > 2*ledger.ReportInterval &&
-		!slices.ContainsFunc(read.Runs().All, func(r ledger.Run) bool {
-			return r.At.After(c.Done) && r.Status != ledger.StatusFailed
-		})
+	lostNoData := !kept.IsZero() && kept.Before(p.due(c.Done).Add(maxPoll))
+	// The nodes forget a job's schedule after a week, but the checkpoint still hints at it. If the
+	// row now ticks every 15 minutes, a Next of 10:00 instead of 09:15 shows an edit.
+	hasSameTimes := c.owesFrom(p.unbounded().after(c.Done))
+	return lostNoData && hasSameTimes
+}
+
+// showsPresence reports whether the nodes suggest that the row stayed in its Source after its
+// checkpoint. reported is the result of lastReportedOwing.
+func (p plan) showsPresence(c Checkpoint, read ledger.Snapshot, reported time.Time) bool {
+	// A row that is paused at 09:30 has no later runs, just like one that is disabled. But a pause
+	// must only delay its ticks.
+	isPaused := read.Pause().Pause().InForce()
+	// While the database is down, a row has no runs either. But replicas keep repeating their report,
+	// so a report of 11:29 shows that the row was present up to its Since.
+	wasJustReported := p.since.Sub(reported) <= 2*ledger.ReportInterval
+	if isPaused || wasJustReported {
+		return true
+	}
+	// A run at 11:00, as by a replica without WithExactlyOnce, shows that the row was present. The
+	// run of 09:00 does not, because the row ran before its absence too. Neither does a failure: the
+	// tick of 10:00 may have failed until the row was disabled at 10:30.
+	return slices.ContainsFunc(read.Runs().All, func(r ledger.Run) bool {
+		return r.At.After(c.Done) && r.Status != ledger.StatusFailed
+	})
 }

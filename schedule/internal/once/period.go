@@ -10,11 +10,16 @@ import (
 )
 
 // This file computes where periods start. It is pure.
+//
+// The rule is that each period starts where the last one ended, so that no time is billed twice or
+// left out. The hard cases are those in which the checkpoint does not say where that was: it is
+// new, it has vanished, or Since or WithStartAt gives up time. The examples are about an hourly
+// job. A "plain" run is one without WithExactlyOnce, so it has moved no checkpoint.
 
 // maxPeriod is the longest time between two scheduled times: that of February 29, with a margin.
 const maxPeriod = 10 * 365 * 24 * time.Hour
 
-// maxStandbyLag is how much a failover is assumed to lose.
+// maxStandbyLag is how much a failover of the database is assumed to lose.
 const maxStandbyLag = time.Minute
 
 // lastTime returns the newest scheduled time up to t, or zero. It ignores Since and WithStartAt.
@@ -30,6 +35,8 @@ func (p plan) lastTime(t time.Time) time.Time {
 
 // initial returns the checkpoint of a new job.
 func (p plan) initial() Checkpoint {
+	// A row can be edited before its first checkpoint is stored, as while the database is down. If it
+	// was created at 09:10 and edited at 09:30, its first period must still start at 09:10.
 	if p.former != nil {
 		return p.former.initial()
 	}
@@ -40,6 +47,8 @@ func (p plan) initial() Checkpoint {
 	case p.since.After(c.Done):
 		return p.startingAt(c, p.since)
 	}
+	// The job has only WithStartAt, or its Since is further back than a new job reaches (plan.start).
+	// A Since of last month must not put the ticks that are too old into the first period.
 	return p.startingAt(c, clock.Later(p.since, p.lastTime(c.Done)))
 }
 
@@ -48,29 +57,42 @@ func (p plan) startsWhenStored() bool {
 	return !p.spec.IsOneTime() && p.since.IsZero() && p.spec.Bounds.StartAt.IsZero()
 }
 
-// continuing returns the first checkpoint of a job that the history may know. c is that of a new
-// job.
+// continuing returns the first checkpoint of a job that may have run before. c is the checkpoint
+// that it would get as a new job, and runs is its history.
 func (p plan) continuing(c Checkpoint, runs []ledger.Run) Checkpoint {
 	for _, r := range slices.Backward(runs) {
 		switch at := p.scheduledTime(r); {
 		case at.After(c.Done):
-		case r.HasCheckpoint: // deleting its checkpoint has given up the ticks since then
+			// This replica got the job at 09:59, and an old replica has since run the tick of 10:00.
+			// facts.ranPlain deals with that run. Starting at it would put Done just before Next,
+			// which requests a backfill, and the tick would run twice.
+		case r.HasCheckpoint:
+			// The job ran at 09:00, was retired, and returns at 12:30. Deleting its checkpoint has given
+			// up the ticks in between, so its period starts at 12:00 instead of 09:00.
 			return p.startingAt(c, clock.Later(at, p.lastTime(c.Done)))
 		case !r.Manual:
+			// The job gains WithExactlyOnce, and continues from its tick of 09:00. A plain manual run at
+			// 09:20 had no period, so starting there would leave out 20 minutes.
 			return p.startingAt(c, at)
 		}
 	}
 	return c
 }
 
-// lastPlainTick returns the newest tick that replicas without checkpoints have run, or have left
-// out on purpose. It is zero if there is none since WithStartAt, or if a checkpoint was used later.
+// lastPlainTick returns the tick from which a job continues when it gains WithExactlyOnce. That is
+// the newest tick that had a plain run, or that was left out on purpose, as during a pause. It is
+// zero if there is none since WithStartAt, or if a checkpoint was used later.
 func (p plan) lastPlainTick(runs []ledger.Run) time.Time {
 	for _, r := range slices.Backward(runs) {
 		switch at := p.scheduledTime(r); {
 		case r.HasCheckpoint, at.Before(p.spec.Bounds.StartAt):
 			return time.Time{}
-		case !r.Manual && r.Status != ledger.StatusMissed:
+		case r.Manual:
+			// It had no period; see continuing.
+		case r.Status == ledger.StatusMissed:
+			// The job ran at 09:00, and no replica was up at 10:00. Continuing from 10:00 would leave
+			// that tick out for good.
+		default:
 			return at
 		}
 	}
@@ -86,26 +108,70 @@ func (p plan) scheduledTime(r ledger.Run) time.Time {
 	return r.At
 }
 
-// replacement returns what to store in place of a checkpoint that has vanished. known is its copy.
+// replacement returns what to store in place of a checkpoint that has vanished. known is this
+// replica's copy of it.
 //
-// A failover can lose a new checkpoint. So the copy holds if no tick is due, or if it shows no
-// commit yet. Any other copy may be outdated, and must not bring ticks back. A reminder that ran
-// at once can lose its commit too, so it starts anew, as it would on a replica that restarts.
+// There are two causes, and the replica cannot see which one it has met. A failover of the database
+// can lose a new checkpoint, and then no tick may be lost. An operator can delete a checkpoint, and
+// then no tick that has committed may run again. So the replica stores its copy if that is safe,
+// and otherwise gives up the due ticks.
 //
-// A checkpoint that is lost after its first commit looks like one that an operator has deleted, so
-// replicas only warn. A period that has just committed can repeat if the checkpoint is deleted
-// while replicas have the job, or if a retired job returns between a manual run and its next tick.
-// If it is deleted after the job was removed, no replica logs the gap.
+// That has limits:
+//
+//   - A checkpoint that is lost after its first commit looks deleted, so replicas only warn.
+//   - A period that has just committed can repeat if the checkpoint is deleted while replicas have
+//     the job. It can also repeat if a retired job returns between a manual run and its next tick.
+//   - If the checkpoint is deleted after the job was removed, no replica logs the gap.
 func (p plan) replacement(known Checkpoint, now time.Time) Checkpoint {
-	c, late := known, now.Sub(p.due(p.oldest(known)))
-	hasCommit := !p.spec.HasOneTick() && p.spec.Has(known.Done)
-	if p.spec.HasOneTick() && p.isTick(known.Done) && known.Done.Sub(p.added) < maxStandbyLag {
-		c = p.initial()
-	} else if p.isInFuture(known, now) || late >= maxReach || late >= 0 && hasCommit {
-		c = p.through(now.Add(-p.delay))
-		c = p.startingAt(c, p.lastTime(c.Done))
+	if p.mayHaveLostReminder(known) {
+		return p.initial().asReplacement()
 	}
-	return c.asReplacement()
+	if p.isUnsafeToStore(known, now) {
+		c := p.through(now.Add(-p.delay))
+		return p.startingAt(c, p.lastTime(c.Done)).asReplacement()
+	}
+	return known.asReplacement()
+}
+
+// mayHaveLostReminder reports whether a failover may have lost a reminder's commit together with
+// its checkpoint. A reminder is a one-time job with a single time.
+//
+// Suppose that a reminder is created at 09:00:00, and commits at once. A failover at 09:00:30 loses
+// its checkpoint and all that it wrote. The copy still says that it is done, so storing the copy
+// would lose the reminder. It must run again, as it would on a replica that has no copy.
+//
+// If that reminder was due only at 09:05, its checkpoint was by then too old for a failover to
+// lose. So an operator has deleted it, and the reminder must not run again.
+func (p plan) mayHaveLostReminder(known Checkpoint) bool {
+	if !p.spec.HasOneTick() {
+		return false
+	}
+	hasCommitted := p.isTick(known.Done)
+	wasStillNew := known.Done.Sub(p.added) < maxStandbyLag
+	return hasCommitted && wasStillNew
+}
+
+// isUnsafeToStore reports whether the copy of a vanished checkpoint could block the job, or repeat
+// a tick. A copy can lack the last commits of other replicas.
+func (p plan) isUnsafeToStore(known Checkpoint, now time.Time) bool {
+	// A Done in the next year would stop all ticks until then, although its checkpoint is gone.
+	if p.isInFuture(known, now) {
+		return true
+	}
+	// An operator may delete a reminder's checkpoint a week after it ran; see maxReach. A copy that
+	// lacks the commit would then run the reminder again.
+	late := now.Sub(p.due(p.oldest(known)))
+	if late >= maxReach {
+		return true
+	}
+	// The copy is done through 09:00, and it is 10:05. Another replica may have committed the tick of
+	// 10:00 before the deletion. At 09:55 no such tick exists, so the copy is safe.
+	isTickDue := late >= 0
+	// A row is created at 09:59:30, and a failover loses its checkpoint. The replica notices only at
+	// 10:00. Done is no scheduled time yet, so the checkpoint was new. Discarding this copy would
+	// lose the row's first tick.
+	hasCommit := !p.spec.HasOneTick() && p.spec.Has(known.Done)
+	return isTickDue && hasCommit
 }
 
 // isInFuture reports whether only a wrong clock or a wrong edit explains a checkpoint.
@@ -129,8 +195,9 @@ func (p plan) stop() time.Time {
 	return p.spec.Bounds.StopAt
 }
 
-// leavesRest reports whether WithStopAt is the first scheduled time after t, as in a rename. The
-// period that ends there belongs to the job that starts there.
+// leavesRest reports whether WithStopAt is the first scheduled time after t, as in a rename. If the
+// old name stops at 12:00, it leaves the period from 11:00 to 12:00 to the new name. A manual run
+// of the old name at 11:30 would then bill half an hour twice.
 func (p plan) leavesRest(t time.Time) bool {
 	stop := p.stop()
 	p.spec.Bounds.StopAt = time.Time{}
@@ -143,8 +210,16 @@ func (p plan) isOldName(other spec.Bounds, _ time.Time) bool {
 }
 
 // isNewName reports whether another job starts where this one stops, and continues its periods.
+// since is the other job's.
+//
+// If this job stops at 12:00, the first period of its new name starts at 11:00. That needs a Since
+// of 11:00, or none. The row of another customer may also start at 12:00, and must not keep this
+// job from a manual run.
 func (p plan) isNewName(other spec.Bounds, since time.Time) bool {
-	return other.StartAt.Equal(p.stop()) && (since.IsZero() || since.Equal(p.lastTime(p.stop())))
+	if !other.StartAt.Equal(p.stop()) {
+		return false
+	}
+	return since.IsZero() || since.Equal(p.lastTime(p.stop()))
 }
 
 // dropsTicks reports whether Since or WithStartAt gives up a tick that the checkpoint owes.
@@ -152,26 +227,66 @@ func (p plan) dropsTicks(c Checkpoint) bool {
 	return c.owesBefore(clock.Later(p.original().earliest(), p.spec.Bounds.StartAt))
 }
 
-// isReplacedByEdit reports whether the checkpoint owes ticks before the row's Since, and this
-// replica knows of none that the row has kept.
+// isReplacedByEdit reports whether an edit has replaced all ticks that the checkpoint owes before
+// the row's Since, as far as this replica knows. oldest is the result of plan.oldest.
+//
+// For example, a row is done through 09:00, and owes 10:00. At 10:30 it becomes daily at 15:00.
+// decide then raises Next to 15:00 and keeps Done, so that the next period starts at 09:00.
+//
+// That move comes before any run. So this must be false after the move, or the replica would repeat
+// the move forever, and never run a tick.
 func (p plan) isReplacedByEdit(c Checkpoint, oldest time.Time) bool {
-	return c.owesBefore(p.earliest()) && !oldest.Before(p.earliest()) &&
-		!c.owesBefore(p.spec.Bounds.StartAt) && !p.isBackfilling(c)
+	owesBeforeSince := c.owesBefore(p.earliest())
+	// An edit to every second hour keeps the tick of 10:00. That tick must run, and a move would
+	// leave Next at 10:00.
+	keepsOwedTick := oldest.Before(p.earliest())
+	if !owesBeforeSince || keepsOwedTick {
+		return false
+	}
+	// If the edit sets a later WithStartAt, the owed ticks are given up. Only the old Next shows that
+	// to plan.previous. After a move, the next period would cover their time.
+	if c.owesBefore(p.spec.Bounds.StartAt) {
+		return false
+	}
+	// For a backfill from 06:00, an operator lowers both Since and the checkpoint. A replica may read
+	// the checkpoint first. Its move would erase the request, and the earlier ticks would not run.
+	return !p.isBackfilling(c)
 }
 
 // previous returns where the next period starts. It differs from ended only if Since or WithStartAt
 // gives up the time between them.
 func (p plan) previous(c Checkpoint) time.Time {
 	start, startAt := p.ended(c), p.spec.Bounds.StartAt
-	// The checkpoint of a new job does not depend on WithStartAt, which may still be corrected.
-	awaitsStart := startAt.After(start) && start.After(p.since) && p.isPassed(c.Done)
-	if awaitsStart || c.owesBefore(startAt) {
+	// A job is done through 09:00, and gets a WithStartAt of 12:00. That gives up the ticks of 10:00
+	// and 11:00 with their periods, so the tick of 12:00 covers only the time from 11:00.
+	givesUpOwedTick := c.owesBefore(startAt)
+	if p.awaitsStartAt(c) || givesUpOwedTick {
 		start = clock.Later(start, p.lastTime(startAt.Add(-ms)))
 	}
+	// A row was created at 09:30, and is backfilled from 06:00. Its first period must start at 09:30,
+	// or it would cover hours in which the row did not exist.
 	if since := p.resumesAt(c); since.After(start) {
-		start = clock.Earlier(since, p.oldest(c).Add(-ms))
+		start = clock.Earlier(since, p.oldest(c).Add(-ms)) // Since can be the tick itself
 	}
 	return start
+}
+
+// awaitsStartAt reports whether the next period waits for WithStartAt, instead of starting at Done.
+//
+// The checkpoint of a new job ignores WithStartAt, which may still be corrected. Suppose that a job
+// is renamed at 12:00, and the new name is deployed at 09:20. Its checkpoint says 09:00, but the
+// old name runs through 11:00. A first period from 09:00 would bill those two hours twice.
+func (p plan) awaitsStartAt(c Checkpoint) bool {
+	ended := p.ended(c)
+	startsLater := p.spec.Bounds.StartAt.After(ended)
+	// If the job is a row with a Since of 09:00, its first period does start there.
+	startsAtSince := !ended.After(p.since)
+	if !startsLater || startsAtSince {
+		return false
+	}
+	// Done must not be the end of a period that has committed. After a manual run at 09:30, the next
+	// period must start at 09:30, or no run would cover the time until 11:00.
+	return p.isPassed(c.Done)
 }
 
 // holdsBackTick reports whether the row's Since leaves out a scheduled time after t.
