@@ -1,0 +1,106 @@
+package guard_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+)
+
+const (
+	infoDenied   = "NOPERM this user has no permissions to run the 'info' command"
+	recordDenied = errorReply("NOPERM this user has no permissions to access the 'ql:noinfo' key")
+)
+
+// denyRecord imitates an ACL that forbids the key ql:noinfo.
+func denyRecord(server *fakenode.Node) func(*redisnode.Batch) {
+	return func(batch *redisnode.Batch) {
+		for i := range batch.Calls {
+			if call := &batch.Calls[i]; call.Command.Words()[0] == "ql:noinfo" {
+				call.Reply, call.Err = "", recordDenied
+				server.Delete("ql:noinfo")
+			}
+		}
+	}
+}
+
+func TestAUserWithoutInfoAndItsRecordVotesUntilItMayStoreTheRecord(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *fakenode.Node) {
+		server.Refuse(infoDenied, "info")
+		c := newClient(t, service, server)
+		c.route.after = denyRecord(server)
+		wantNil(t, c.vote("first"))
+		wantCalls(t, server, script.Admit, 1, func() { wantNil(t, c.check()) })
+
+		c.route.after = nil
+		wantNil(t, c.check())
+		server.Flush()
+		wantQuarantine(t, c.vote("second"))
+	})
+}
+
+func TestAUserThatLosesTheRightToItsRecordGoesOnWithoutAGuard(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *fakenode.Node) {
+		server.Refuse(infoDenied, "info")
+		c := newClient(t, service, server)
+		wantNil(t, c.vote("first"))
+		server.Flush()
+		c.route.after = denyRecord(server)
+		wantCalls(t, server, script.Acquire, 1, func() { c.run(c.acquire("needs the record")) })
+		wantNil(t, c.vote("second"))
+		if c.WasAdmitted() {
+			t.Error("the node counts as admitted, so each read would take it for flushed")
+		}
+	})
+}
+
+func TestAnUnclearFirstContactDoesNotWeakenTheGuard(t *testing.T) {
+	for name, disturb := range map[string]func(*redisnode.Batch){
+		"the second INFO fails for another reason": func(batch *redisnode.Batch) {
+			batch.ReplicationErr = errorReply("LOADING Redis is loading the dataset in memory")
+		},
+		"a proxy returns the reply to another request": func(batch *redisnode.Batch) {
+			batch.Calls[0].Reply = "f 3"
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, server *fakenode.Node) {
+				server.Refuse(infoDenied, "info")
+				c := newClient(t, service, server)
+				c.route.afterNext(script.Admit, disturb)
+				wantText(t, c.vote("k"), "not usable: INFO")
+				wantKeys(t, server)
+			})
+		})
+	}
+}
+
+// A request has found INFO refused. Before it gets the reply about ql:noinfo, the operator allows
+// INFO, and a health check starts the quarantine of the full guard.
+func TestALateReplyWithoutInfoDoesNotEndAQuarantine(t *testing.T) {
+	for name, denied := range map[string]bool{"record stored": false, "record denied": true} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, server *fakenode.Node) {
+				server.Refuse(infoDenied, "info")
+				c := newClient(t, service, server)
+				c.route.after = func(batch *redisnode.Batch) {
+					if len(batch.Calls) == 0 || batch.Calls[0].Command.Words()[0] != "ql:noinfo" {
+						return
+					}
+					c.route.after = nil
+					server.Refuse("", "info")
+					wantQuarantine(t, c.check())
+					if denied {
+						c.route.after = denyRecord(server)
+						c.route.after(batch)
+					}
+				}
+				wantIs(t, c.vote("k"), redisnode.ErrRestarted)
+				time.Sleep(time.Second) // for the backoff
+				wantQuarantine(t, c.vote("k"))
+			})
+		})
+	}
+}

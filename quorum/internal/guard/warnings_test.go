@@ -1,0 +1,48 @@
+package guard_test
+
+import (
+	"testing"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+)
+
+func TestAWeakerSetupGetsItsOwnWarning(t *testing.T) {
+	for want, change := range map[string]func(*route){
+		"is Dragonfly": func(r *route) {
+			r.describe = func(s *redisnode.ServerInfo) { s.Dragonfly = true }
+		},
+		"is Garnet": func(r *route) {
+			r.describe = func(s *redisnode.ServerInfo) { s.Garnet = true }
+		},
+		"without the dial hooks": func(r *route) { r.missesHooks = true },
+	} {
+		t.Run(want, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, server *fakenode.Node) {
+				server.ShowReplicas(2, 0)
+				c := newClient(t, service, server)
+				change(c.route)
+				wantNil(t, c.admit())
+				c.checkAddress()
+				if len(c.log) != 1 || !c.logged(want) {
+					t.Errorf("got the warnings %q, want only one with %q", c.log, want)
+				}
+			})
+		})
+	}
+}
+
+func TestAServerThatIsLoadingIsNotSaidToLackMinReplicas(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *fakenode.Node) {
+		server.ShowReplicas(2, 1)
+		c := newClient(t, service, server)
+		c.route.viaSentinel = true
+		wantNil(t, c.admit())
+		server.Refuse("LOADING Redis is loading the dataset in memory", "info")
+		c.Reconnected()
+		wantText(t, c.check(), "LOADING")
+		if c.logged("min-replicas-to-write") {
+			t.Errorf("got the warnings %q, want none about a setting that the server has", c.log)
+		}
+	})
+}
