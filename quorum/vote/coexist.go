@@ -5,9 +5,14 @@ package vote
 // clients of both lists, and onlyN and onlyM nodes answer only the clients of one. The remaining
 // nodes of a list are off for its clients.
 //
-// A majority of one list must look like a possible majority to the other, see [DecideTick]. The
-// other side sees the part of that majority that is shared, and assumes that its own nodes that are
-// off belong to it too. If this holds in both directions, any two majorities also share a node.
+// A tick that ran under one list must not look free under the other; see [DecideTick]. Say that a
+// tick has records on A and B of the list A, B, C. Under the list A, B, C, D, two records are no
+// majority, so the tick would run again. But while D is off, its clients assume that D has the
+// record too, and that makes three of four.
+//
+// So the shared nodes of any majority, together with the other list's nodes that are off, must be
+// a majority of the other list. If this holds in both directions, any two majorities also share a
+// node.
 func Coexist(n, m, shared, onlyN, onlyM int) bool {
 	if shared+onlyN < Majority(n) || shared+onlyM < Majority(m) {
 		return true // one side has no quorum, so it does nothing

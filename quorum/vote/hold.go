@@ -21,8 +21,10 @@ const (
 )
 
 // DecideHold decides from the replies to an extend whether the lock is still held. Only nodes that
-// still had our key count in its favor. A key that was just repaired does not prove that the lock
-// was held all along.
+// still had our key count in its favor.
+//
+// Say that most nodes lose the key at 03:00:00, and a rival holds the lock from 03:00:01 to
+// 03:00:02. At 03:00:03 the key could be set again, but the lock was not held all along.
 func DecideHold(t Tally, quorum int) HoldVerdict {
 	switch {
 	case t.Ours >= quorum:

@@ -2,9 +2,11 @@ package vote
 
 import "slices"
 
-// While some nodes are joining, clients with the previous list of nodes may still run. Their keys
-// and records can be a majority of that list without being one of this list. The functions in this
-// file recognize such keys and records. They only ever make a client give up.
+// While some nodes are joining, clients with the previous list of nodes may still run. Say that D
+// and E are joining A, B and C. A client with the previous list holds a lock with keys on A and B.
+// To a client with the new list, two keys of five look like a split vote, and not like a holder.
+// The functions in this file recognize such keys, and such records of ticks. They only ever make a
+// client give up.
 
 // Blockers returns the owner tokens whose keys would be a majority together with the joining nodes.
 // While such keys stay, no other client of this list can get the lock. The owner is a holder with
@@ -31,9 +33,9 @@ func Blockers(votes []Vote, joining Set) (owners []string) {
 // together with the joining nodes, or empty strings. DecideTick never finds such a tick free, so
 // asking again is useless. abandoned is as for DecideTick.
 //
-// The owner is a replica with the previous list that has the tick, or a replica whose commit is
-// incomplete. That replica finishes or repeats the commit, unless it crashes. A crash then has the
-// same effect as one just after a complete commit.
+// The owner is usually a replica with the previous list that has taken the tick. It can also be a
+// replica whose commit is incomplete, and that will finish or repeat the commit. If that replica
+// crashes first, the tick is lost, as after a crash that follows a complete commit.
 func BlockingRecord(
 	reads []Read, joining Set, abandoned func(owner string) bool,
 ) (owner, state string) {

@@ -2,8 +2,8 @@ package vote
 
 import "time"
 
-// SlewRate returns how fast a clock may be corrected without counting as stepped. It is the rate
-// that the drift factor covers if one clock speeds up while the other slows down. The default
+// SlewRate returns how fast a clock may be corrected without counting as stepped. One clock may
+// speed up while another slows down, so each gets about half of the drift factor. The default
 // factor of 0.16 suits chrony, which corrects by up to 1 s in 12 s. A factor of 0.001 would cover
 // the 500 ppm of adjtime.
 func SlewRate(factor float64) float64 { return factor / (2 - factor) }
@@ -35,6 +35,8 @@ func (s Skew) Next(
 ) (now Skew, step time.Duration) {
 	now = Skew{Known: true, At: sample.Received, Own: sample.Own,
 		low: sample.Node - sample.Received, high: sample.Node - sample.Sent}
+	// Two batches can be in flight at once, and the earlier reply can be added last. The time since
+	// the previous sample is then negative, which would narrow the range and could look like a step.
 	if !s.Known || sample.Received < s.At {
 		return now, 0
 	}
@@ -66,6 +68,7 @@ func StepLimit(ttl time.Duration, factor float64) time.Duration {
 }
 
 // Together counts the steps that are similar to step in size and direction, including step itself.
+// A zero in steps stands for a node without a step.
 func Together(steps []time.Duration, step, limit time.Duration) (n int) {
 	for _, other := range steps {
 		if other != 0 && (other-step).Abs() <= max(2*limit, step.Abs()/10) {

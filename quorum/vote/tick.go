@@ -39,10 +39,16 @@ const (
 //
 // To find out whether an owner can have a majority, DecideTick assumes that the owner has a record
 // on every node that was not read. A node counts as read only if it has data for the time of the
-// tick and has granted this claim. Without the grant, another commit could still arrive there.
+// tick and has granted this claim. Say that a rival has its record of the tick of 03:00:00 on node
+// A, and that B and C show none:
+//
+//   - If B restarted at 03:00:01, it may have lost the record, and the rival may have run the tick.
+//   - If B refused this claim, the rival's commit can still arrive there.
+//   - If B and C were both read, the rival has only one node of three, and the tick is free.
 //
 // Records of different owners never add up. Records for which abandoned returns true are ignored:
-// this process wrote them and knows that it did not start the tick.
+// this process wrote them and knows that it did not start the tick. Otherwise a commit whose
+// replies were lost would keep even its own replica from trying again.
 func DecideTick(
 	reads []Read, abandoned func(owner string) bool,
 ) (verdict TickVerdict, owner, state string) {

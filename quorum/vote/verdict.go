@@ -66,7 +66,9 @@ func Decide(votes []Vote) Verdict {
 	case granted+pending >= quorum, other+pending >= quorum:
 		return Undecided
 	case pending > 0 && len(votes)-failed-pending < quorum:
-		return Undecided // it will be Split or NoQuorum, and the caller needs to know which
+		// Of five nodes, say that one grants the lock, one refuses it, and two fail. No client can
+		// win. But the last reply still decides between Split and NoQuorum, which differ to the caller.
+		return Undecided
 	}
 	return Split
 }
@@ -84,7 +86,7 @@ func Strongest(votes []Vote) (nodes int, holder string) {
 				n++
 			}
 		}
-		if n > nodes || n == nodes && winsTie(votes[i].Holder, holder) {
+		if n > nodes || (n == nodes && winsTie(votes[i].Holder, holder)) {
 			nodes = n
 			holder = votes[i].Holder
 		}
@@ -120,11 +122,13 @@ func Stand(votes []Vote, token string) Standing {
 		}
 	}
 	other, holder := Strongest(votes)
+	// The pending nodes may all name a contender that has not been seen, and that wins a tie.
+	beatsUnseen := pending == 0 || granted > pending
 	switch {
-	case isAhead(granted, token, other+pending, holder) && (pending == 0 || granted > pending):
-		return Leads
+	case isAhead(granted, token, other+pending, holder) && beatsUnseen:
+		return Leads // even if the strongest rival gets all pending nodes
 	case other > 0 && !isAhead(granted+pending, token, other, holder):
-		return Trails
+		return Trails // even if this contender gets all pending nodes
 	case pending > 0:
 		return Unclear
 	case isAhead(granted, token, other, holder):
@@ -134,7 +138,7 @@ func Stand(votes []Vote, token string) Standing {
 }
 
 // isAhead reports whether a contender that holds the given number of nodes beats the other
-// contender.
+// contender. other is "" if no node has named a rival.
 func isAhead(nodes int, token string, otherNodes int, other string) bool {
 	if nodes != otherNodes {
 		return nodes > otherNodes
@@ -143,9 +147,11 @@ func isAhead(nodes int, token string, otherNodes int, other string) bool {
 }
 
 // UntilFree returns the minimum time until a majority of the nodes is free. rivals holds the
-// remaining TTLs of the other clients' keys; a negative TTL means that the key never expires. Nodes
-// that did not answer count as already free. Otherwise a node with a wrong clock, whose key
-// outlives the others by an hour, could make a waiting client sleep for that hour.
+// remaining TTLs of the other clients' keys; a negative TTL means that the key never expires.
+//
+// Nodes that did not answer count as already free. Say that a key has 5 s left on node A, and an
+// hour on node B, whose clock was set back. Node C is silent. A waiting client should try again in
+// 5 s, when A and C can be a majority, and not sleep for the hour.
 func UntilFree(rivals []time.Duration, free, silent, quorum int) time.Duration {
 	if len(rivals) == 0 || free >= quorum {
 		return 0
