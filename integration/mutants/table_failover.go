@@ -75,6 +75,15 @@ var failoverMutants = []Mutant{
 		Run:     "^TestRebootOfAReplacedPrimaryGivesOneHolder$",
 	},
 	{
+		Name:    "failover: an empty server with min-replicas-to-write counts as alone",
+		Rule:    "the setting shows that an old primary may still vote",
+		File:    "internal/script/admit.lua",
+		Old:     "node.servers > 0 or server.needsReplicas",
+		New:     "node.servers > 0",
+		Package: "./redlock",
+		Run:     "^TestMinReplicasLengthensTheQuarantineOfAnEmptyServer$",
+	},
+	{
 		Name:    "failover: a first request overlooks a reboot",
 		Rule:    "a client reads what a server has replicated before it admits it as promoted",
 		File:    "quorum/internal/guard/origin.go",

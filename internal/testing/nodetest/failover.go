@@ -88,6 +88,27 @@ var failoverCases = []testCase{
 		f.parsed(admitStamped(f.keys, time.Minute, lag, "", promoted, 7), script.ParseAdmit,
 			script.Unconfirmed)
 	}},
+	{"min-replicas-to-write lengthens the quarantine for all clients", func(f *fixture) {
+		for _, mode := range []string{"", "renew", "lower"} {
+			f.Data.SetHash(f.keys.Node, map[string]string{"id": identityB}, 0)
+			first := f.admitWith(needsReplicas(identityA), time.Minute, mode, script.Done)
+			if got, want := first.VotesFrom-first.Time, time.Minute+lag; got != want {
+				f.Errorf("mode %q: got a quarantine of %v, want %v", mode, got, want)
+			}
+			f.wantSame(f.admit(time.Minute, "", script.Ours), first)
+		}
+	}},
+	// Redis refuses writes while the setting is not met, and at maxmemory.
+	{"min-replicas-to-write adds no write for a known dataset", func(f *fixture) {
+		fields := f.setServers("")
+		f.admitWith(needsReplicas(identityB), time.Minute, "", script.Ours)
+		f.wantNode(fields)
+	}},
+}
+
+// needsReplicas returns a dataset with min-replicas-to-write, whose Redis replicas are not counted.
+func needsReplicas(identity string) Dataset {
+	return Dataset{Identity: identity, NeedsReplicas: "1"}
 }
 
 // setServers stores the record of identityB, which has long been voting with this number of

@@ -39,9 +39,11 @@ var keepCases = []testCase{
 			fields := f.setNode(identityB, -time.Hour, -time.Minute, time.Minute)
 			fields["process"], fields["servers"] = identityB+" one", identityB+" 1"
 			f.Data.SetHash(f.keys.Node, fields, 0)
-			f.admitWith(Dataset{identityA, "", replicas, "one", ""}, time.Minute, "", script.Ours)
+			same := Dataset{Identity: identityA, Replicas: replicas, Process: "one"}
+			f.admitWith(same, time.Minute, "", script.Ours)
 			f.wantHash(f.keys.Node, "servers", identityA+" 1")
-			f.admitWith(Dataset{identityB, "", replicas, "two", ""}, time.Minute, "keep", script.Done)
+			other := Dataset{Identity: identityB, Replicas: replicas, Process: "two"}
+			f.admitWith(other, time.Minute, "keep", script.Done)
 		}
 	}},
 	{"mode keep needs a client that counts Redis replicas", func(f *fixture) {
@@ -68,8 +70,8 @@ var keepCases = []testCase{
 				fields["servers"] = c.servers
 			}
 			f.Data.SetHash(f.keys.Node, fields, 0)
-			f.admitWith(Dataset{identityA, c.former, c.replicas, "one", ""}, time.Minute, "keep",
-				script.Done)
+			dataset := Dataset{Identity: identityA, Former: c.former, Replicas: c.replicas, Process: "one"}
+			f.admitWith(dataset, time.Minute, "keep", script.Done)
 		}
 	}},
 }
