@@ -19,3 +19,15 @@ func TestFailureOnAMinorityHidesNoLaterAttempt(t *testing.T) {
 		t.Errorf("got attempt %d with the token %d, want the third", got.Attempt, got.Token)
 	}
 }
+
+// Only one node has the failure. While that node is down, a replica that has the job with
+// WithAttempts instead of WithExactlyOnce takes the run for crashed, and retries it.
+func TestAttemptWithoutACheckpointHidesNoFailure(t *testing.T) {
+	t.Parallel()
+	first := committed("08:00", withCheckpoint).inState(script.StateTry)
+	retried := intact.with(first.retriedAt("08:01", byB))
+	runs := NewSnapshot(jobsOf(intact.with(first.failedWith("timeout")), retried, retried)).Runs()
+	if got := runs.Find(timeAt("08:00")); got.Status != StatusFailed || !got.HasCheckpoint {
+		t.Errorf("got %q by %s, want the failure of the run with a checkpoint", got, got.Owner)
+	}
+}

@@ -10,90 +10,6 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// The ticks in these tests are scheduled at tickAt, in ms. The nodes are read an hour later.
-const (
-	tickAt  = int64(1_764_403_200_000)
-	askedAt = tickAt + 3_600_000
-)
-
-// A node is what one node shows of the job and of the tick at tickAt.
-type node struct {
-	stored script.Job
-	tick   script.Tick
-	down   bool
-}
-
-// Nodes that show no record of the tick.
-var (
-	silent = node{down: true}
-	intact = withDataSince(tickAt - 24*3_600_000)
-	wiped  = withDataSince(tickAt + 6*3_600_000)
-)
-
-// withDataSince returns a node that has known the job since a time, in ms.
-func withDataSince(ms int64) node {
-	return node{tick: script.Tick{At: tickAt}, stored: script.Job{
-		Time:          time.Duration(askedAt) * time.Millisecond,
-		Since:         time.Duration(ms) * time.Millisecond,
-		ScheduleSince: ms,
-		Schedule: script.StoredSchedule{
-			Keep: 20, Grace: 30 * time.Second, Description: "every day"},
-	}}
-}
-
-// record adds a tick record that promises a run result.
-func (n node) record(owner string) node {
-	n.tick.Record = script.TickRecord{
-		Fencing: tokenOf(owner), State: script.StateOnce, Owner: owner}
-	return n
-}
-
-// inState changes the state of the tick record.
-func (n node) inState(state string) node {
-	n.tick.Record.State = state
-	return n
-}
-
-// result adds the result of a first attempt.
-func (n node) result(owner, outcome string) node {
-	n.tick.Result = script.RunResult{
-		Fencing: tokenOf(owner), Attempt: 1, Outcome: outcome, Owner: owner}
-	return n
-}
-
-// timedResult adds the result of a first attempt that began on time and took a second.
-func (n node) timedResult(owner, outcome string) node {
-	n = n.result(owner, outcome)
-	n.tick.Result.Began = time.UnixMilli(tickAt + 5).UTC()
-	n.tick.Result.Took = time.Second
-	return n
-}
-
-// job returns the node's reply, which the caller may change. It is nil for a silent node.
-func (n node) job() *script.Job {
-	if n.down {
-		return nil
-	}
-	if n.tick.Record.Owner != "" || n.tick.Result.Owner != "" {
-		n.stored.Ticks = []script.Tick{n.tick}
-	}
-	return &n.stored
-}
-
-func jobsOf(nodes ...node) (jobs []*script.Job) {
-	for _, n := range nodes {
-		jobs = append(jobs, n.job())
-	}
-	return jobs
-}
-
-// tokenOf returns the fencing token of an owner's claim. Replicas are named by letters, and later
-// letters have larger tokens.
-func tokenOf(owner string) uint64 {
-	replica := vote.Identity(owner)
-	return uint64(tickAt)*1000 + uint64(replica[len(replica)-1])
-}
-
 // A tick stays in the list of waiting ticks for a while after it has started.
 func TestTickThatMayHaveStartedDoesNotWaitForARun(t *testing.T) {
 	t.Parallel()
@@ -360,5 +276,89 @@ func TestStatusStrings(t *testing.T) {
 	}
 	if got := fmt.Sprint(Status(99)); got != "unknown" {
 		t.Errorf("a status of a later version: got %q", got)
+	}
+}
+
+// A program can put any number into a schedule.Fate.
+func TestUndefinedStatusReadsAsUnknown(t *testing.T) {
+	t.Parallel()
+	if got := (TickStatus{Status: 99}).Word(); got != WordUnknown {
+		t.Errorf("got %q, want %q", got, WordUnknown)
+	}
+}
+
+func TestWhatTheHistorySaysOfATick(t *testing.T) {
+	t.Parallel()
+	first, crashed := committed("08:00", byA), committed("07:00", byA)
+	manual := first
+	manual.Record.Owner = "ql1:A/x.c.m"
+	manual.Record.Fencing = tokenAt("08:00:02")
+	rerun := first.rerunAt("08:59:58", byA)
+	retrying := first
+	retrying.Retry = &script.Retry{Fencing: first.Record.Fencing, Failed: 1,
+		Next: timeAt("08:01"), Err: "timeout"}
+	missed := intact.with(first.inState(script.StateMiss))
+	dropped := func(from, until string) node {
+		n := missed
+		n.stored.Drop = script.Control{Version: 1, Since: msAt(from), Until: msAt(until), By: "ops"}
+		return n
+	}
+	for _, c := range []struct {
+		name  string
+		nodes []node
+		want  string // of the tick of 08:00
+	}{
+		{"a manual run has the lock, which seems to belong to the crashed run of 07:00",
+			thrice(intact.with(manual, crashed).lockedAt("08:00:01", byA).clockAt(msAt("08:00:03"))),
+			"running on A"},
+		{"a rerun has the lock, which seems to belong to the crashed run of 07:00",
+			thrice(intact.with(rerun, crashed).lockedAt("08:59:57", byA)),
+			"running on A, attempt 2"},
+		{"a second attempt was just committed, while another replica has the lock",
+			thrice(intact.with(first.inState(script.StateTry).retriedAt("08:59:58", byA),
+				committed("08:30", byB)).lockedAt("08:30", byB)),
+			"interrupted: began on A, attempt 2; it is retried if attempts remain"},
+		{"a call has failed", thrice(intact.with(retrying).lockedAt("08:00", byA)),
+			"retrying on A; retry 1 at 2025-11-29 08:01:00 UTC, after the error: timeout"},
+		{"a node that missed the rerun has a failed call of the first run", []node{
+			intact.with(retrying),
+			intact.with(rerun).lockedAt("08:59:57", byA),
+			intact.with(rerun).lockedAt("08:59:57", byA),
+		}, "running on A, attempt 2"},
+		{"an operator has dropped it", thrice(dropped("08:00", "08:30")),
+			"dropped by ops: it was missed, and is not caught up"},
+		{"an operator has dropped only later ticks", thrice(dropped("08:10", "08:30")),
+			"missed: no replica ran it"},
+		{"only a manual run's failed commit has that time", []node{intact.with(manual), intact, intact},
+			"missed: no replica ran it"},
+		{"the silent node may have the second record", []node{intact.with(first), intact, silent},
+			"unknown: A may have run it, but Redis is unavailable or has no data for that time"},
+	} {
+		if got, _ := historyOf(c.nodes, tickAt).TickAt(timeAt("08:00")); got.String() != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestWhichTicksStillWaitForCatchUp(t *testing.T) {
+	t.Parallel()
+	later := intact.with(committed("08:30", byA).ended(script.OutcomeOK)).waiting()
+	reported := committed("08:00", byA).withoutRecord().reportedLostAt("08:40")
+	for _, c := range []struct {
+		name    string
+		history JobHistory
+		want    int
+	}{
+		{"no replica has taken it", historyOf(thrice(later)), 1},
+		{"the read of one tick may have left out its record",
+			MergeJob(jobsOf(thrice(later)...), 1), 0},
+		{"the read of one tick has also asked for this one",
+			MergeJob(jobsOf(thrice(later)...), 1, tickAt), 1},
+		{"it may have run, and been pruned", historyOf(thrice(later.pruned())), 0},
+		{"it was reported as lost, without a record", historyOf(thrice(later.with(reported))), 0},
+	} {
+		if got := c.history.Waiting; len(got) != c.want {
+			t.Errorf("%s: got %v, want %d ticks", c.name, got, c.want)
+		}
 	}
 }

@@ -45,6 +45,12 @@ func (n lateNode) lostBy(owner string) lateNode {
 	return n
 }
 
+// ungranted returns the node as it is while another replica holds its claim lock.
+func (n lateNode) ungranted() lateNode {
+	n.Granted = false
+	return n
+}
+
 // result adds a run result.
 func (n lateNode) result() lateNode {
 	n.Ended = true
@@ -91,6 +97,8 @@ func TestDecideLate(t *testing.T) {
 			[]lateNode{intact.oldRecord("x"), intact.oldRecord("x"), intact}},
 		{"possibly such a version", "undecided",
 			[]lateNode{intact.oldRecord("x"), intact, silent}},
+		{"such a version has only the node that did not grant the claim", "lost",
+			[]lateNode{intact.oldRecord("x").ungranted(), intact.record("y"), intact}},
 		{"records on minorities", "missed",
 			[]lateNode{intact.record("x"), intact.record("y"), intact}},
 		{"an abandoned claim that did not start", "missed",

@@ -443,3 +443,17 @@ func TestLostRunWithoutRunLockMayBeRunning(t *testing.T) {
 		}
 	}
 }
+
+// Q6: another replica's rerun may have run with three of five nodes. One of them has its record,
+// one has restarted, and on the third its commit can still arrive.
+func TestRequestKeepsARecordThatAnUngrantedNodeMayComplete(t *testing.T) {
+	t.Parallel()
+	reads := readsOf(jobsOf(hasRerun, restartedSinceTick, intact, intact, intact), tickAt)
+	if got := DecideRequest(rerunOf(firstRun), reads, isAbandoned); got.Verdict != RequestFree {
+		t.Errorf("all nodes have granted the claim: got %+v, want free", got)
+	}
+	reads[2].Granted = false
+	if got := DecideRequest(rerunOf(firstRun), reads, isAbandoned); got.Verdict != RequestUndecided {
+		t.Errorf("one node has not: got %+v, want undecided", got)
+	}
+}

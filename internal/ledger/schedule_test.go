@@ -41,3 +41,68 @@ func TestHasStaleRecord(t *testing.T) {
 		}
 	}
 }
+
+// A new replica asks whether the tick of 08:00 may still need to run. No node has a schedule that
+// is as old as the tick.
+func TestRunOfTheFirstReleaseShowsThatATickWasScheduled(t *testing.T) {
+	t.Parallel()
+	oldRun := committed("06:00", byOldRelease).inState(script.StateRun)
+	oldSkip := committed("05:00", byOldRelease).inState(script.StateSkip)
+	for _, c := range []struct {
+		name  string
+		ticks []storedTick
+		want  bool
+	}{
+		{"the job is new", nil, false},
+		{"the first release has run it", []storedTick{oldRun}, true},
+		{"the first release has skipped a tick, and then run one", []storedTick{oldRun, oldSkip}, true},
+		{"a release that stores schedules has run it too",
+			[]storedTick{oldRun, committed("07:00", byA).ended(script.OutcomeOK)}, false},
+	} {
+		jobs := jobsOf(thrice(emptiedAt("01:00").with(c.ticks...))...)
+		if got := WasScheduled(jobs, "every day", tickAt); got != c.want {
+			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+// The row's checkpoint is at 08:00, and its schedule is now "every hour".
+func TestScheduleReplaced(t *testing.T) {
+	t.Parallel()
+	daily, deleted, hourly := intact, intact, intact
+	deleted.stored.Stopped = true
+	hourly.stored.Schedule.Description = "every hour"
+	wasDaily := func(since, until string) node {
+		n := hourly
+		n.stored.ScheduleSince = msAt(until)
+		n.stored.Former = []script.FormerSchedule{
+			{Since: msAt(since), Until: msAt(until), Description: "every day"}}
+		return n
+	}
+	edited, restored := wasDaily("01:00", "08:30"), wasDaily("08:30", "08:30")
+	for _, c := range []struct {
+		name              string
+		nodes             []node
+		replaced, stopped bool
+	}{
+		{name: "a node has lost the schedule", nodes: []node{hourly, hourly, emptiedAt("08:30")}},
+		{name: "the row was edited before the checkpoint", nodes: thrice(wasDaily("01:00", "07:00"))},
+		{name: "the row was edited", nodes: thrice(edited), replaced: true},
+		{name: "no replica has announced the edit yet", nodes: thrice(daily), replaced: true},
+		{name: "the row was deleted, and has returned", nodes: thrice(restored),
+			replaced: true, stopped: true},
+		{name: "no replica has announced its return yet", nodes: thrice(deleted),
+			replaced: true, stopped: true},
+		{name: "one node saw an edit, and the others a deletion",
+			nodes: []node{edited, restored, restored}, replaced: true},
+		{name: "one node saw an edit, and the others still have the row as deleted",
+			nodes: []node{edited, deleted, deleted}, replaced: true},
+	} {
+		r := NewSnapshot(jobsOf(c.nodes...))
+		replaced, stopped := r.ScheduleReplaced("every hour", timeAt("08:00"))
+		if replaced != c.replaced || stopped != c.stopped {
+			t.Errorf("%s: got replaced %v, stopped %v; want %v, %v",
+				c.name, replaced, stopped, c.replaced, c.stopped)
+		}
+	}
+}

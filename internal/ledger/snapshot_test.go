@@ -118,6 +118,7 @@ func TestUnfinished(t *testing.T) {
 
 func TestLacksResultAfterAMajorityLostItsData(t *testing.T) {
 	t.Parallel()
+	rerun := committed("08:10", byA).rerunAt("08:50", byB)
 	for name, c := range map[string]struct {
 		left node
 		at   int64
@@ -129,7 +130,11 @@ func TestLacksResultAfterAMajorityLostItsData(t *testing.T) {
 			intact.record("A").inState(script.StateRun), tickAt, false},
 		"replicas ran ticks long after the tick in question": {
 			intact.record("A").timedResult("A", script.OutcomeOK), tickAt - 600_000, false},
-		"no node knew the job": {wiped, tickAt, false},
+		"a later tick is being rerun": {intact.with(rerun), tickAt, true},
+		"the node has only the result of such a rerun": {
+			intact.with(rerun.ended(script.OutcomeOK).withoutRecord()), tickAt, true},
+		"no node knew the job":                                {wiped, tickAt, false},
+		"the last node is empty, and has no restart time yet": {unadmitted, tickAt, false},
 	} {
 		r := snapshotOf(jobsOf(c.left, wiped, wiped)...)
 		if got := r.LacksResult(c.at, "every day"); got != c.want {
@@ -167,6 +172,39 @@ func TestARerunIsLostAlthoughItsReplacedRecordPromisesNoResult(t *testing.T) {
 		run := read(script.TickRecord{Fencing: 2, State: script.StateOnce, Owner: owner})
 		if got := DecideLate([]LateRead{paused, restarted, run}, noneIsOurs); got != want {
 			t.Errorf("%s: got verdict %v, want %v", owner, got, want)
+		}
+	}
+}
+
+// This replica's rerun of a paused tick reached one node, and did not start.
+func TestAbandonedRerunDoesNotMakeAPausedTickLost(t *testing.T) {
+	t.Parallel()
+	r := NewSnapshot(jobsOf(hasFirstRun.inState(script.StatePause), hasOwnRerun, silent))
+	if got := DecideLate(r.Tick(tickAt, 0b111), isAbandoned); got != LateUndecided {
+		t.Errorf("got verdict %v, want %v", got, LateUndecided)
+	}
+}
+
+// The run of 08:00 has no result. A replica holds the run lock, perhaps for the tick of 08:30.
+func TestWhatALaterTickSaysAboutTheRunLock(t *testing.T) {
+	t.Parallel()
+	later := committed("08:30", byA)
+	for _, c := range []struct {
+		name         string
+		later        storedTick
+		runsOnA, ran bool
+	}{
+		{name: "it runs on A", later: later, runsOnA: true},
+		{name: "B has committed it", later: committed("08:30", byB)},
+		{name: "it has run with the lock", later: later.ended(script.OutcomeOK), ran: true},
+		{name: "it has run under OverlapAllow",
+			later: later.inState(script.StateRun).ended(script.OutcomeOK)},
+	} {
+		r := NewSnapshot(jobsOf(thrice(intact.with(committed("08:00", byA), c.later))...))
+		runsOnA, ran := r.RunsLaterTick(tickAt, "A"), r.HasRunAfter(tickAt)
+		if runsOnA != c.runsOnA || ran != c.ran {
+			t.Errorf("%s: a later tick runs on A: %v, has had the lock: %v; want %v, %v",
+				c.name, runsOnA, ran, c.runsOnA, c.ran)
 		}
 	}
 }
