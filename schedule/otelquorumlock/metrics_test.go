@@ -163,6 +163,8 @@ func TestWatchReportsTheNodesUntilItIsUnregistered(t *testing.T) {
 			"node.clock.offset{server.address=node-2:6379,server.port=6379}": 3,
 		})
 		f.wantNo("node.latency{server.address=node-0")
+		f.want(series{"node.stops_after_failover{server.address=node-1:6379,server.port=6379}": 0})
+		f.wantNo("node.stops_after_failover{server.address=node-0")
 		f.must(watch.Unregister())
 		f.wantNo("node.")
 	})

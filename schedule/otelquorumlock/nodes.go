@@ -18,7 +18,8 @@ import (
 )
 
 type nodeMetrics struct {
-	votes, latency, offset, joining, replicaWait, unsafeList, quorumSize metric.Float64ObservableGauge
+	votes, latency, offset, joining, replicaWait, stopsAfterFailover metric.Float64ObservableGauge
+	unsafeList, quorumSize                                           metric.Float64ObservableGauge
 }
 
 func newNodeMetrics(in *instruments) nodeMetrics {
@@ -35,6 +36,9 @@ func newNodeMetrics(in *instruments) nodeMetrics {
 		replicaWait: in.gauge("quorumlock.node.replica_wait", "s",
 			"Time until a node that is missing Redis replicas votes without them, or 0 if that"+
 				" needs an operator. Other nodes have no sample."),
+		stopsAfterFailover: in.gauge("quorumlock.node.stops_after_failover", "{node}",
+			"1 if the node would stop voting after a failover because Redis replicas are missing,"+
+				" else 0. A node that does not vote has no sample."),
 		unsafeList: in.gauge("quorumlock.unsafe_node_list", "{list}",
 			"1 if the named client has an unsafe list of nodes, else 0."),
 		quorumSize: in.gauge("quorumlock.quorum.size", "{vote}", "Votes that a lock or a tick needs."),
@@ -70,7 +74,7 @@ func (t *Telemetry) Watch(client *redlock.Client) (metric.Registration, error) {
 		t.nodes.observeLists(o, name, <-lists)
 		return nil
 	}, t.nodes.votes, t.nodes.latency, t.nodes.offset, t.nodes.joining, t.nodes.unsafeList,
-		t.nodes.replicaWait, t.nodes.quorumSize)
+		t.nodes.replicaWait, t.nodes.stopsAfterFailover, t.nodes.quorumSize)
 	if err != nil {
 		return nil, err
 	}
@@ -84,11 +88,10 @@ func (m nodeMetrics) observe(o metric.Observer, name attribute.KeyValue, node re
 		return
 	}
 	o.ObserveFloat64(m.joining, 0, address)
-	votes := 0.0
+	o.ObserveFloat64(m.votes, bit(node.Err == nil), address)
 	if node.Err == nil {
-		votes = 1
+		o.ObserveFloat64(m.stopsAfterFailover, bit(node.StopsAfterFailover), address)
 	}
-	o.ObserveFloat64(m.votes, votes, address)
 	if node.Reachable {
 		o.ObserveFloat64(m.latency, node.Latency.Seconds(), address)
 		o.ObserveFloat64(m.offset, node.ClockOffset.Seconds(), address)
@@ -97,6 +100,13 @@ func (m nodeMetrics) observe(o metric.Observer, name attribute.KeyValue, node re
 		remedy := metric.WithAttributes(remedyKey.String(validText(stop.Remedy())))
 		o.ObserveFloat64(m.replicaWait, stop.ReplicaWait().Round(time.Second).Seconds(), address, remedy)
 	}
+}
+
+func bit(set bool) float64 {
+	if set {
+		return 1
+	}
+	return 0
 }
 
 // A replicaStop is the error of a node that is missing Redis replicas.

@@ -109,6 +109,11 @@ var nodeGauges = []gauge[node]{
 	{"quorumlock_node_clock_offset_seconds", math.Max,
 		"The node's clock minus this machine's clock.",
 		func(n node) (float64, bool) { return n.Offset.Seconds(), n.Err == nil || n.Offset != 0 }},
+	// A replica that has just started or is cut off does not know the servers, so it must say nothing.
+	{"quorumlock_node_stops_after_failover", math.Max,
+		"1 if the node would stop voting after a failover because Redis replicas are missing," +
+			" else 0. A node that does not vote has no sample.",
+		func(n node) (float64, bool) { return bit(n.StopsAfterFailover), n.Err == nil }},
 }
 
 var replicaStopGauges = []gauge[node]{

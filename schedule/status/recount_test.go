@@ -41,6 +41,75 @@ func TestPageAndMetricsSayHowAStopEnds(t *testing.T) {
 	})
 }
 
+const stopsAfterFailover = `quorumlock_node_stops_after_failover{server_address="node-0:6379"} `
+
+func TestAGaugeSaysWhetherAFailoverWouldStopTheNode(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after int // Redis replicas
+		want          string
+	}{
+		"a pair":                {1, 1, "0"},
+		"three servers":         {2, 2, "0"},
+		"two of three servers":  {2, 1, "1"},
+		"three of four servers": {3, 2, "1"},
+		"four of five servers":  {4, 3, "0"},
+		"three of five servers": {4, 2, "1"},
+		// It still votes for 10 s. A 0 would end the alert whenever a further server restarts.
+		"two of four servers": {3, 1, "1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(f *fixture) {
+				a := f.replicaOfAPair()
+				f.nodes[0].ShowReplicas(c.before, 0)
+				f.until("00:01:00")
+				f.nodes[0].ShowReplicas(c.after, 0)
+				f.until("00:01:01")
+				a.client.Nodes(f.Context())
+				get(f, status.Metrics(a.Scheduler), "/").has(stopsAfterFailover + c.want)
+			})
+		})
+	}
+}
+
+func TestNoFailoverWouldStopANodeWithTrustReplicas(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		f.config.TrustReplicas = true
+		a := f.replicaOfAPair()
+		for _, replicas := range []int{3, 2} {
+			f.nodes[0].ShowReplicas(replicas, 0)
+			time.Sleep(time.Minute)
+		}
+		get(f, status.Metrics(a.Scheduler), "/").has(stopsAfterFailover + "0")
+	})
+}
+
+func TestOnlyReplicasThatReachTheNodeSayWhetherAFailoverWouldStopIt(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replicaOfAPair()
+		metrics := status.Metrics(a.Scheduler)
+		f.nodes[0].ShowReplicas(3, 0)
+		f.until("00:01:00")
+		f.nodes[0].ShowReplicas(2, 0)
+		f.until("00:02:00")
+		get(f, metrics, "/").has(stopsAfterFailover + "1")
+		f.newNodes = true // so the next replica admits no node
+		get(f, status.Metrics(f.replica("web-2").Scheduler), "/").has(stopsAfterFailover + "1")
+
+		f.freeze(1)
+		f.until("00:03:00")
+		get(f, metrics, "/").lacks(stopsAfterFailover)
+		f.freeze(0)
+		f.until("00:04:00")
+		get(f, metrics, "/").has(stopsAfterFailover + "1")
+
+		if err := a.client.Admit(f.Context()); err != nil {
+			f.Fatal(err)
+		}
+		f.until("00:05:00")
+		get(f, metrics, "/").has(stopsAfterFailover + "0")
+	})
+}
+
 // A promoted Redis replica may have run those ticks, before the address was rolled back.
 func TestTicksOfARecountAreShownAsLostAndNotCaughtUp(t *testing.T) {
 	inBubble(t, func(f *fixture) {

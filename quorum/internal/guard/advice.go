@@ -27,7 +27,8 @@ const afterRestart = "If none is ever promoted while its primary can serve clien
 // command only for a node that votes steadily, where an admission ends no quarantine and only
 // lowers the number of servers. Called with g.mu held.
 func (g *Guard) failoverWarning() string {
-	if !g.replicas.stopsAfterFailover() {
+	hasMajority := 2*(1+g.replicas.connected) > g.replicas.servers // else it reports a stop
+	if !hasMajority || !g.replicas.stopsAfterFailover() {
 		return ""
 	}
 	remedy := followManual
