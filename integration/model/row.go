@@ -85,6 +85,6 @@ func Outcome(r search.Report) string {
 // the row that enables all rules.
 func Table() []Row {
 	return slices.Concat(exclusionRows(), fencingRows(), guardRows(), lateRows(), retryRows(),
-		waitRows(), listsRows(), replicasRows(), clusterRows(), recountRows(), addressRows(),
-		mistakeRows(), requestRows(), tickRows(), voteRows())
+		waitRows(), listsRows(), replicasRows(), minReplicasRows(), clusterRows(), recountRows(),
+		addressRows(), mistakeRows(), requestRows(), tickRows(), voteRows())
 }

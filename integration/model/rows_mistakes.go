@@ -28,7 +28,7 @@ func mistakeRows() []Row {
 			Address: replicas.LeadsToAll, Faults: faults{Promotions: 2}}, 13_388),
 		row("address moves late", at(replicas.MovesLate, pair), 215),
 		row("loss without min-replicas-to-write",
-			after(faults{Promotions: 1, Losses: 1}, pair), 1_227),
+			after(faults{Promotions: 1, Losses: 1}, pair), 1_209),
 		row("chain, Sentinel", at(replicas.NoAddress, growingNode(4, replicas.Chains)), 1_284),
 		row("chain, uneven move",
 			at(replicas.MovesUnevenly, growingNode(4, replicas.Chains)), 8_629),

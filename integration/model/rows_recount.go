@@ -25,10 +25,12 @@ func recountRows() []Row {
 	silent4 := silent
 	silent4.Servers = 4
 	return []Row{
-		replicasRow("recount, min-replicas-to-write", refusing, holds(8_502)),
+		replicasRow("recount, min-replicas-to-write", refusing, holds(40_117)),
+		replicasRow("recount, min-replicas-to-write/an empty server counts as alone", refusing,
+			breaks(twice, 7_671), ignoreSetting),
 		// docs/failovers.md states this limit: an empty primary doubts no ticks.
 		replicasRow("recount, min-replicas-to-write, tick on an empty primary", withTick(refusing),
-			breaks("two runs", 18_456)),
+			breaks("two runs", 62_480)),
 		replicasRow("recount, stopped first", stopped, holds(1_502)),
 		replicasRow("recount, stopped first, tick", withTick(stopped), holds(5_349)),
 		replicasRow("recount, 3 servers, stopped first",
@@ -41,9 +43,9 @@ func recountRows() []Row {
 		replicasRow("recount, reboot", rebooted, holds(1_971)),
 		replicasRow("recount, reboot/a snapshot passes for a promotion", rebooted,
 			breaks(twice, 1_652), anySnapshot),
-		replicasRow("recount, reboot, tick", withTick(rebooted), holds(6_735)),
+		replicasRow("recount, reboot, tick", withTick(rebooted), holds(7_468)),
 		replicasRow("recount, reboot, tick/a snapshot passes for a promotion", withTick(rebooted),
-			breaks("two runs", 4_887), anySnapshot),
+			breaks("two runs", 5_540), anySnapshot),
 		replicasRow("recount, reboot, two failovers",
 			node(2, replicas.MovesUnevenly, faults{Promotions: 2, Restarts: 2}), holds(20_430)),
 		replicasRow("recount, reboot, 3 servers",

@@ -77,8 +77,8 @@ func replicasRows() []Row {
 		replicasRow("1 server grows to 4",
 			replicas.Config{Servers: 4, Spares: 3, Faults: onePromotion}, holds(841)),
 		replicasRow("servers come and go", growing, holds(68_220)),
-		replicasRow("tick", withTick(growing), holds(66_784)),
-		replicasRow("tick/overlap ignored", withTick(growing), breaks("two runs", 44_947),
+		replicasRow("tick", withTick(growing), holds(82_695)),
+		replicasRow("tick/overlap ignored", withTick(growing), breaks("two runs", 65_166),
 			func(r *replicas.Rules) { r.DoubtsTheOverlap = false }),
 	}
 }

@@ -19,9 +19,15 @@ func (m *model) admissionSteps(s State, p int, steps *search.Steps[State]) {
 // admit starts the quarantine of primary p.
 func (m *model) admit(s *State, p int) {
 	v := &s.servers[p]
+	if m.Tick && v.showsFailover() {
+		v.overlap = lag
+	}
 	v.record = record{size: m.admittedSize(v), countedFor: itself}
 	if connected := s.connected(p); connected > 1 {
 		v.size = max(v.size, connected)
+	}
+	if m.MinReplicas && m.Rules.SettingImpliesReplicas {
+		v.size = max(v.size, 1)
 	}
 	v.votesIn = ttl
 	if m.Rules.WaitForLag && v.size > 0 {
@@ -29,6 +35,11 @@ func (m *model) admit(s *State, p int) {
 	}
 	v.mayRun = false
 	v.lookout.unsettled = m.Rules.NewDatasetUnsettles
+}
+
+// showsFailover reports whether a new dataset's record shows that it may have replaced a primary.
+func (r record) showsFailover() bool {
+	return r.countedFor == predecessor || r.countedFor == loaded || r.size > 1
 }
 
 // admittedSize returns the number of servers by which an admission judges primary v.
@@ -60,20 +71,20 @@ func (m *model) needMet(s *State, p int) bool {
 	case OneOnFirst:
 		return v.name != 1 || connected > 1
 	}
-	return 2*connected > m.admittedSize(v) && m.acceptsWrites(connected)
+	return 2*connected > m.admittedSize(v) && m.acceptsWrites(s, p)
 }
 
-// acceptsWrites reports whether a primary with this many servers meets min-replicas-to-write.
-func (m *model) acceptsWrites(connected uint8) bool {
-	return !m.MinReplicas || 2*int(connected) > m.Servers
+// acceptsWrites reports whether primary p meets min-replicas-to-write.
+func (m *model) acceptsWrites(s *State, p int) bool {
+	return !m.MinReplicas || 2*int(s.online(p)) > m.Servers
 }
 
-// countServers lets the clients of primary p see its replicas. They record a further one at once,
-// which stands for the minute that the manual asks for before a failover.
+// countServers lets the clients of primary p see its replicas. They record a further one as soon
+// as they count it, which stands for the minute that the manual asks for before a failover.
 func (m *model) countServers(s *State, p int) {
 	v := &s.servers[p]
 	connected := s.connected(p)
-	if v.route.clients && connected > max(v.size, 1) && m.acceptsWrites(connected) {
+	if v.route.clients && connected > max(v.size, 1) && m.acceptsWrites(s, p) {
 		if v.size == 0 || !v.isAdmitted() { // the first replica changes master_replid
 			v.firstReplica = v.size == 0
 			m.admit(s, p)

@@ -84,18 +84,18 @@ func (m *model) unlist(s State, p int, steps *search.Steps[State]) {
 func (m *model) lower(s State, p int, steps *search.Steps[State]) {
 	v := &s.servers[p]
 	bit := v.bit()
-	isMissing := func(w *server) bool { return w.listing.asReplica&bit != 0 && !w.isLinkedTo(v) }
+	isMissing := func(w *server) bool { return w.listing.asReplica&bit != 0 && !w.isCountedAt(v) }
 	isSlotless := func(w *server) bool { return w.listing.asSlotless&bit != 0 }
 	switch {
-	case !s.missesServer(p) || !m.acceptsWrites(s.connected(p)):
+	case !s.missesServer(p) || !m.acceptsWrites(&s, p):
 	case m.Rules.AllListedConnected && s.has(isMissing):
 	case m.Rules.NotAfterPromotion && m.seemsPromoted(v):
 	case m.Rules.NoSlotlessPrimary && !v.isAdmitted() && s.has(isSlotless):
 	default:
-		v.size = s.connected(p)
 		if !v.isAdmitted() {
 			m.admit(&s, p)
 		}
+		v.size = s.connected(p)
 		steps.Add(s, "server %d lowers its stored server count to %d", p+1, v.size)
 	}
 }

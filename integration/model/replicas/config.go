@@ -25,6 +25,9 @@ type Rules struct {
 	AdmitChecksNeed bool
 	// WaitForLag: the quarantine lasts for MaxTTL plus the lag.
 	WaitForLag bool
+	// SettingImpliesReplicas: with min-replicas-to-write, an admission records that the node has
+	// replicas, even if the client counts none.
+	SettingImpliesReplicas bool
 	// ExtendChecksQuarantine: on a node that has or had replicas, a held key counts only after the
 	// quarantine.
 	ExtendChecksQuarantine bool
@@ -97,8 +100,8 @@ const (
 // Sound returns the protocol with all rules enabled.
 func Sound() Rules {
 	return Rules{ExtendChecksNeed: true, AdmitChecksNeed: true, WaitForLag: true,
-		ExtendChecksQuarantine: true, OnlyPairs: true, PromotedHasReplicated: true,
-		NeverFewer: true, StampsAdmissions: true, DoubtsTheOverlap: true,
+		SettingImpliesReplicas: true, ExtendChecksQuarantine: true, OnlyPairs: true,
+		PromotedHasReplicated: true, NeverFewer: true, StampsAdmissions: true, DoubtsTheOverlap: true,
 		AllListedConnected: true, NotAfterPromotion: true, NoSlotlessPrimary: true,
 		NewConnection: true, NoSilentReplica: true, NoGap: true, PromotedNeedsHalf: true,
 		WaitForAddress: true, QuarantineBeforeRecount: true, GapRestartsQuarantine: true,
@@ -126,6 +129,9 @@ const (
 	Detaches
 	// PromotesOnReturn promotes a replica before any client has recorded its return.
 	PromotesOnReturn
+	// PromotesUnsynced promotes a replica that has not copied the current record. It can have any
+	// other record, or none.
+	PromotesUnsynced
 	// RollsBack returns the address to a replaced primary without restarting that server.
 	RollsBack
 	// ForgetsPrimary runs CLUSTER FORGET for a replaced primary that is still running.
@@ -133,6 +139,9 @@ const (
 	// ForgetsReplica runs CLUSTER FORGET for a replica that is still running.
 	ForgetsReplica
 )
+
+// SkipsTheMinute has all that can happen if the operator does not wait a minute before a failover.
+const SkipsTheMinute = KeepsUncounted | PromotesOnReturn | PromotesUnsynced
 
 // Config describes one check: the rules, and the bounds within which all runs are explored. Time
 // has no bound.
@@ -146,7 +155,8 @@ type Config struct {
 	Faults
 	// Tick replaces the lock with a tick that must run at most once.
 	Tick bool
-	// MinReplicas sets min-replicas-to-write to half of the replicas, rounded up.
+	// MinReplicas sets min-replicas-to-write to half of the replicas, rounded up. Redis counts a
+	// replica for that as soon as it is linked, and clients at any later time, or never.
 	MinReplicas bool
 
 	// Cluster makes the servers a shard of a Redis Cluster. A primary that is cut off keeps taking

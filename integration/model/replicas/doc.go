@@ -19,7 +19,8 @@
 // a new dataset.
 //
 // A loss of data can erase the number of servers. It is safe only with min-replicas-to-write, or if
-// the old primary stops before its address moves, and stays stopped.
+// the old primary stops before its address moves, and stays stopped. Redis counts the replicas for
+// that setting, and can count more of them than a client does; see [Config.MinReplicas].
 //
 // # What the model leaves out
 //
@@ -30,8 +31,8 @@
 //   - A health check that is late, as in a paused process, or whose new connection fails.
 //   - Defenses that need a client's memory, such as the new quarantine for an older dataset, and
 //     the check of the address once a minute.
-//   - A failover before clients have recorded a new replica, or before the connected replicas have
-//     copied that record.
+//   - Without min-replicas-to-write, a failover before clients have recorded a new replica.
+//   - A min-replicas-max-lag other than the 10 s for which a primary votes without its majority.
 //   - An address that returns to a replaced primary while its successor runs, as by a stale DNS
 //     answer. Only [LeadsToAll] comes near that.
 //   - The 3 s that the quarantine allows for clocks, and for replicas that only seem connected.

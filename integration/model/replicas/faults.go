@@ -10,6 +10,7 @@ func (m *model) faultSteps(s State, i int, steps *search.Steps[State]) {
 	}
 	if v.role == replica && s.left.Promotions > 0 && m.mayPromote(&s, i) {
 		m.promote(s, i, steps)
+		m.promoteUnsynced(s, i, steps)
 	}
 	if v.follows != 0 && !v.absent && s.left.Absences > 0 {
 		t := s
@@ -81,6 +82,19 @@ func (m *model) promote(s State, i int, steps *search.Steps[State]) {
 	}
 }
 
+// promoteUnsynced adds the promotions of replica i with each record that it may have instead.
+func (m *model) promoteUnsynced(s State, i int, steps *search.Steps[State]) {
+	if !m.allows(PromotesUnsynced) {
+		return
+	}
+	for size := range uint8(m.Servers + 1) {
+		for _, countedFor := range []dataset{unknown, itself} {
+			s.servers[i].record = record{size: size, countedFor: countedFor}
+			m.promote(s, i, steps)
+		}
+	}
+}
+
 // restartCleanly adds the restarts of primary p that keep all its data. Unlike an append-only file,
 // a snapshot has the dataset's identity, which becomes master_replid2 as in a promotion.
 func (m *model) restartCleanly(s State, p int, steps *search.Steps[State]) {
@@ -104,7 +118,7 @@ func (m *model) loseData(s State, i int, steps *search.Steps[State]) {
 	s.left.Losses--
 	m.restart(&s, i)
 	v := &s.servers[i]
-	v.key = 0
+	v.voter = voter{}
 	v.record = record{}
 	steps.Fault(s, "server %d RESTARTS empty", i+1)
 	v.countedFor = itself
@@ -121,7 +135,7 @@ func (m *model) loseData(s State, i int, steps *search.Steps[State]) {
 func (m *model) restart(s *State, i int) {
 	v := &s.servers[i]
 	v.countedFor = unknown
-	v.voter = voter{key: v.key}
+	v.voter = voter{key: v.key, overlap: v.overlap}
 	v.route.clients = false
 	v.absent = v.follows != 0
 	for k := range m.Servers {

@@ -45,7 +45,7 @@ func (m *model) checkCounts(s *State, p int) bool {
 	v := &s.servers[p]
 	connected := s.connected(p)
 	switch {
-	case m.needMet(s, p) || !m.acceptsWrites(connected):
+	case m.needMet(s, p) || !m.acceptsWrites(s, p):
 		return false
 	case m.Rules.NewConnection && !v.route.addressed:
 		return false

@@ -13,7 +13,13 @@ func (m *model) followSteps(s State, i int, steps *search.Steps[State]) {
 	if v.absent {
 		t := s
 		t.servers[i].absent = false
+		t.servers[i].lags = m.MinReplicas
 		steps.Add(t, "server %d returns", i+1)
+	}
+	if v.lags {
+		t := s
+		t.servers[i].lags = false
+		steps.Add(t, "clients count server %d", i+1)
 	}
 	for j := range m.Servers {
 		if j == i || v.isSetToFollow(&s.servers[j]) || !m.mayFollow(&s, i, j) {
@@ -56,6 +62,7 @@ func (m *model) follow(s *State, i, j int) {
 	m.unlink(s, i)
 	v.role = replica
 	v.follows = source
+	v.lags = m.MinReplicas
 	v.voter = voter{}
 }
 
@@ -108,8 +115,22 @@ func (v *server) isSetToFollow(source *server) bool {
 
 func (v *server) isLinkedTo(source *server) bool { return v.isSetToFollow(source) && !v.absent }
 
-// connected returns how many servers primary p sees: itself and its direct replicas.
+func (v *server) isCountedAt(primary *server) bool { return v.isLinkedTo(primary) && !v.lags }
+
+// connected returns how many servers the clients of primary p count: p itself, and its direct
+// replicas that do not lag.
 func (s *State) connected(p int) uint8 {
+	n := uint8(1)
+	for i := range s.servers {
+		if s.servers[i].isCountedAt(&s.servers[p]) {
+			n++
+		}
+	}
+	return n
+}
+
+// online returns how many servers Redis counts on primary p: p itself, and all its direct replicas.
+func (s *State) online(p int) uint8 {
 	n := uint8(1)
 	for i := range s.servers {
 		if s.servers[i].isLinkedTo(&s.servers[p]) {

@@ -23,6 +23,7 @@ type server struct {
 	name    uint8 // from 1; only for a primary, and for a replica that others follow
 	follows uint8 // the name of its source; 0 if it has none
 	absent  bool  // the link to that source is down
+	lags    bool  // the link is up, but clients do not count it; only with Config.MinReplicas
 
 	record
 	listing listing
@@ -61,6 +62,7 @@ type voter struct {
 	grace        uint8 // how much longer Rules.Need counts as met
 	firstReplica bool  // only its first replica caused the quarantine, so its keys are valid
 	key          uint8 // how much longer it has the holder's key
+	overlap      uint8 // how much longer a tick that becomes due may run on an old primary
 	mayRun       bool  // by its records, the tick is due and has not run
 
 	// Only behind a plain address.
@@ -123,7 +125,7 @@ func (m *model) passTime(s State, steps *search.Steps[State]) {
 	}
 	for i := range m.Servers {
 		if v := &s.servers[i]; v.isPrimary() {
-			countDown(&v.votesIn, &v.grace, &v.key, &v.silentFor)
+			countDown(&v.votesIn, &v.grace, &v.key, &v.overlap, &v.silentFor)
 			m.ageWatch(&v.watch)
 			v.lookout.age()
 		}
@@ -142,6 +144,11 @@ func countDown(times ...*uint8) {
 // Settle does what clients and replication do at once, and clears what can no longer matter.
 func (m *model) Settle(s *State) {
 	m.settleRoutes(s)
+	for i := range m.Servers {
+		if v := &s.servers[i]; v.follows == 0 || v.absent {
+			v.lags = false
+		}
+	}
 	for i := range m.Servers {
 		switch v := &s.servers[i]; {
 		case v.isPrimary():
@@ -177,7 +184,7 @@ func (v *server) rank() (rank uint64) {
 		v.listing.asReplica, v.listing.asSlotless} {
 		rank = rank<<(maxServers+1) | uint64(field)
 	}
-	for _, flag := range [...]bool{v.absent, v.route.addressed, v.route.clients} {
+	for _, flag := range [...]bool{v.absent, v.lags, v.route.addressed, v.route.clients} {
 		rank <<= 1
 		if flag {
 			rank++

@@ -54,7 +54,7 @@ func (m *model) becomeDue(s State, steps *search.Steps[State]) {
 	}
 	for i := range m.Servers {
 		v := &s.servers[i]
-		overlaps := m.Rules.DoubtsTheOverlap && v.votesIn > ttl && !v.firstReplica
+		overlaps := m.Rules.DoubtsTheOverlap && v.overlap > 0
 		v.mayRun = v.isPrimary() && v.isAdmitted() && !overlaps
 	}
 	steps.Add(s, "the tick is due")
