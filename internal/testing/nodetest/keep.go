@@ -70,7 +70,8 @@ var keepCases = []testCase{
 				fields["servers"] = c.servers
 			}
 			f.Data.SetHash(f.keys.Node, fields, 0)
-			dataset := Dataset{Identity: identityA, Former: c.former, Replicas: c.replicas, Process: "one"}
+			dataset := Dataset{Identity: identityA, Former: c.former, Replicas: c.replicas,
+				Process: "one"}
 			f.admitWith(dataset, time.Minute, "keep", script.Done)
 		}
 	}},
