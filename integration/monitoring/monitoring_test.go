@@ -3,12 +3,10 @@ package monitoring
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
-	"strings"
 	"testing"
 	"time"
 
@@ -136,21 +134,7 @@ func checkNames(t *testing.T, services ...*service) {
 }
 
 func checkPanels(t *testing.T, p *prometheus) {
-	text, err := os.ReadFile(dashboardFile)
-	must(t, err)
-	var dashboard struct {
-		Panels []struct{ Targets []struct{ Expr string } }
-	}
-	must(t, json.Unmarshal(text, &dashboard))
-	variables := strings.NewReplacer("$job", "shop", "$__rate_interval", "5m")
-	queries := 0
-	for _, panel := range dashboard.Panels {
-		for _, target := range panel.Targets {
-			queries++
-			p.await(t, "("+variables.Replace(target.Expr)+") > -Inf") // NaN is no data
-		}
-	}
-	if queries == 0 {
-		t.Error("the dashboard has no queries")
+	for _, query := range panelQueries(t, "shop") {
+		p.await(t, query+" > -Inf") // NaN is no data
 	}
 }
