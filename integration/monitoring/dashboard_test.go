@@ -60,7 +60,8 @@ func TestNoPanelShowsWhatACutOffReplicaReadLast(t *testing.T) {
 			if s.job != "" {
 				labels += fmt.Sprintf(",quorumlock_job_name=%q", s.job)
 			}
-			fmt.Fprintf(&test, "  - {series: 'quorumlock_%s{%s}', values: %q}\n", s.metric, labels, values)
+			fmt.Fprintf(&test, "  - {series: 'quorumlock_%s{%s}', values: %q}\n", s.metric, labels,
+				values)
 		}
 		add("healthy", "a", s.healthy)
 		add("all", "a", s.healthy)

@@ -113,9 +113,9 @@ func TestTheAlertOfAMissingServerOnSentinel(t *testing.T) {
 	operator := g.connect()
 	realclient.Admit(t, operator)
 	p := startPrometheus(t, g.serve("shop"))
-	const alert = `ALERTS{alertname="FailoverWouldStopNode"}`
-	const warns = `count(quorumlock_node_stops_after_failover == 1) == 2 and count(` + alert + `) == 1`
-	const silent = `count(quorumlock_node_stops_after_failover == 0) == 2 unless count(` + alert + `)`
+	const alerts = `count(ALERTS{alertname="FailoverWouldStopNode"})`
+	const warns = `count(quorumlock_node_stops_after_failover == 1) == 2 and ` + alerts + ` == 1`
+	const silent = `count(quorumlock_node_stops_after_failover == 0) == 2 unless ` + alerts
 	p.await(t, silent)
 
 	g.addAndRemoveAServer(operator)

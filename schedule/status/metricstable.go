@@ -109,7 +109,7 @@ var nodeGauges = []gauge[node]{
 	{"quorumlock_node_clock_offset_seconds", math.Max,
 		"The node's clock minus this machine's clock.",
 		func(n node) (float64, bool) { return n.Offset.Seconds(), n.Err == nil || n.Offset != 0 }},
-	// A replica that has just started or is cut off does not know the servers, so it must say nothing.
+	// A replica that is starting or cut off has no sample, because it cannot count the servers.
 	{"quorumlock_node_stops_after_failover", math.Max,
 		"1 if the node would stop voting after a failover because Redis replicas are missing," +
 			" else 0. A node that does not vote has no sample.",
