@@ -7,7 +7,7 @@ replace github.com/quorumlock/quorumlock => ../..
 
 require (
 	github.com/go-co-op/gocron/v2 v2.23.2
-	github.com/quorumlock/quorumlock v0.0.0-20270103153158-a1f9b320c7ff
+	github.com/quorumlock/quorumlock v0.0.0-20270104172756-24beb1a3bedc
 	go.opentelemetry.io/otel v1.44.0
 	go.opentelemetry.io/otel/metric v1.44.0
 	go.opentelemetry.io/otel/sdk v1.44.0
