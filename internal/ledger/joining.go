@@ -60,7 +60,7 @@ func DecideAnswerWhileJoining(
 	}
 	for _, j := range jobs {
 		for _, t := range ticksOf(j) {
-			if t.At != req.At || t.Record.Owner != owner {
+			if t.Record.Owner != owner {
 				continue
 			}
 			age := j.Time - time.Duration(t.Record.Fencing)*time.Microsecond
