@@ -145,7 +145,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a later run hides a missed tick",
 		Rule:    "a tick that most nodes never had was not handled",
-		File:    "internal/ledger/schedule.go",
+		File:    "internal/ledger/restart.go",
 		Old:     "lacking++",
 		New:     "lacking = 0",
 		Package: "./schedule",

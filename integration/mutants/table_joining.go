@@ -51,7 +51,7 @@ var joiningMutants = []Mutant{
 		Name:    "while joining, a partial commit begins a request",
 		Rule:    "only a result or the run lock proves the commit",
 		File:    "internal/ledger/joining.go",
-		Old:     "t.Result.Owner == owner || running && age > commitTime",
+		Old:     "t.Result.Owner == owner || (running && age > commitTime)",
 		New:     "running || age >= 0",
 		Package: "./schedule",
 		Run:     "^(TestRequestHasNotBegunByAPartialCommit)$",

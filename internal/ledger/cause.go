@@ -51,11 +51,16 @@ func suffixesOf(owner string) string {
 }
 
 // causeOf returns the cause that an owner token stores for the tick at a time in ms.
+//
+// One claim can close the ticks from 08:00 to 08:30, and know the cause only from 08:10 on. All
+// their records have the same token, so the span says to which ticks the cause applies.
 func causeOf(owner string, at int64) Cause {
 	var cause Cause
 	var first, length int64
 	_, err := fmt.Sscanf(suffixesOf(owner), causeFormat, &cause, &first, &length)
-	if err != nil || at < first || at-first > length || cause.Name() == "" {
+	inSpan := first <= at && at-first <= length
+	isKnown := cause.Name() != "" // a later release may store other causes
+	if err != nil || !inSpan || !isKnown {
 		return CauseUnknown
 	}
 	return cause

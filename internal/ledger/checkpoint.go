@@ -31,7 +31,12 @@ const (
 	Panicked = "schedule: run panicked: "
 )
 
-// MayHaveSucceeded reports whether a commit of the tick shows that its run has succeeded.
+// MayHaveSucceeded reports whether the run counts as a success if the checkpoint shows that its
+// tick has committed.
+//
+// Suppose that the database's reply to COMMIT is lost at 08:00:05. The run stores a failure,
+// although its work is done. But a run did not succeed if it never called the job's function, or if
+// that function failed or panicked after it had committed by itself.
 func (r Run) MayHaveSucceeded() bool {
 	return r.MayHaveCalled() && !strings.HasPrefix(r.Err, NotRepeated) &&
 		!strings.HasPrefix(r.Err, Panicked)
@@ -61,8 +66,14 @@ func (r Snapshot) Runs() Runs {
 	return runs
 }
 
-// newestAttempt returns the attempt that follows a failure, or else the failure. The history shows
-// the failure as long as one node has missed the commit of that attempt.
+// newestAttempt returns the attempt that follows a failure, or else the failure.
+//
+// Suppose that attempt 2 fails at 08:01, and that one node misses the commit of attempt 3 at 08:02.
+// That node keeps the failure, so the history still shows attempt 2. If the replica then crashes,
+// the next one would repeat the number 3, and ignore the backoff.
+//
+// Only an attempt with a checkpoint counts, and not the retry of a replica that has the job with
+// WithAttempts.
 func (r Snapshot) newestAttempt(t TickStatus) TickStatus {
 	for _, ticks := range r.ticks {
 		if a := ticks[t.At.UnixMilli()].LastAttempt(); a.Fencing > t.Token && HasCheckpoint(a.Owner) {
@@ -103,13 +114,20 @@ func (r Runs) Since() time.Time { return r.since }
 
 // NeverCalled reports whether the nodes show that no replica has called the function for a tick.
 func (r Runs) NeverCalled(at time.Time) bool {
-	return !r.since.IsZero() && r.since.Before(at) && !r.Find(at).MayHaveCalled()
+	return r.wouldKnow(at) && !r.Find(at).MayHaveCalled()
 }
 
+// wouldKnow reports whether the nodes would have the record of a run with this scheduled time. If
+// most of them were emptied at 08:30, a missing record says nothing about the tick of 08:00.
+func (r Runs) wouldKnow(at time.Time) bool { return !r.since.IsZero() && r.since.Before(at) }
+
 // NoneAfter reports whether no run is later than done, and the nodes would know of one at next.
+//
+// A replica asks this before it relies on its copy of a checkpoint. If the copy is done through
+// 07:00 and another replica has claimed the tick of 08:00, the checkpoint may have moved.
 func (r Runs) NoneAfter(done, next time.Time) bool {
-	return !r.since.IsZero() && r.since.Before(next) &&
-		(len(r.All) == 0 || !r.All[len(r.All)-1].At.After(done))
+	hasLaterRun := len(r.All) > 0 && r.All[len(r.All)-1].At.After(done)
+	return r.wouldKnow(next) && !hasLaterRun
 }
 
 // NewestToken returns the largest fencing token of the runs from a scheduled time on, or 0.

@@ -69,6 +69,10 @@ func keepNewest(all, records map[script.ControlKey]script.Control) {
 }
 
 // ListedPauses returns the pause records that keep their jobs listed.
+//
+// A job that is resumed at 08:10 stays listed for a day, unless it is forgotten after 08:10. A job
+// that is still paused stays listed even then. Forget refuses such a job, but a replica also
+// forgets a row that was deleted during its pause.
 func (c Controls) ListedPauses() (pauses []script.Control) {
 	all, now := c.Newest(), c.Now()
 	for key, record := range all {
@@ -104,14 +108,20 @@ func (c Controls) Merge(
 	return all, append(lacking, others...)
 }
 
-// lacks reports whether a node needs a record. It does not if it may have evicted the record.
+// lacks reports whether a record must be written back to a node.
+//
+// Suppose that a full node evicted records at 08:30, and lacks the record of a Resume of 08:00.
+// Writing that record back would only evict another one. But the node needs a record that was made
+// after 08:30, a pinned record, and a newer value of a record that it still has: it cannot have
+// evicted those.
 func lacks(node *script.Controls, record script.Control) bool {
 	if node == nil || record.Expired(node.Time.Milliseconds()) {
 		return false
 	}
 	stored, has := node.Records[record.ControlKey]
-	evicted := !has && !record.Pinned() && node.Evicted > 0 && record.Made() <= node.Evicted
-	return !evicted && record.After(stored)
+	precedesEviction := node.Evicted > 0 && record.Made() <= node.Evicted
+	mayBeEvicted := !has && !record.Pinned() && precedesEviction
+	return !mayBeEvicted && record.After(stored)
 }
 
 // Pause returns the job's newest pause record, or the zero value. Its Job is not set.
@@ -146,12 +156,16 @@ func (r Snapshot) LastToken() (token uint64) {
 	return token
 }
 
-// CancelToken returns a fencing token that covers every run that has started. A token encodes the
-// time of its claim. So if a node has restarted since the last recorded claim, the time of that
-// restart covers the runs whose records it has lost. Later claims get larger tokens; see claim.lua.
+// CancelToken returns a fencing token that covers every run that has started. Later claims get
+// larger tokens; see claim.lua.
 //
-// The token can still miss a run under OverlapAllow whose record no answering node has, if its
-// replica's clock is fast or a node has just restarted with old data.
+// The largest recorded token is not enough. Suppose that a run under OverlapAllow is committed on
+// two nodes at 08:20. One of them restarts empty at 08:30, and the other is silent. The read then
+// ends with the run of 08:00. A token encodes the time of its claim, so the token for 08:30 covers
+// the runs that the restarted node has lost.
+//
+// The token can still miss such a run if its replica's clock is fast, or if a node has just
+// restarted with old data.
 func (r Snapshot) CancelToken(now time.Time) uint64 {
 	var restarted int64
 	for _, j := range r.nodes {
@@ -164,16 +178,16 @@ func (r Snapshot) CancelToken(now time.Time) uint64 {
 	return max(r.LastToken(), uint64(restarted))
 }
 
-// mayHaveJustRestarted reports whether a node may have restarted empty without a client having
-// admitted it. Such a node has neither the time of its restart nor a tick record.
+// mayHaveJustRestarted reports whether a node may have restarted empty, and no client has admitted
+// it yet. Such a node has neither the time of its restart nor a tick record. Without the restart
+// guard, no node has that time, so only a record shows that the node has kept its data.
 func mayHaveJustRestarted(j *script.Job) bool {
 	committed := func(t script.Tick) bool { return t.Record.Owner != "" }
 	return j.Since == 0 && !slices.ContainsFunc(j.Ticks, committed)
 }
 
-// MayBeRunning reports whether a recorded tick may be running, or awaits its next attempt. That
-// includes a tick whose status is unknown because too few nodes show its record. It also includes
-// a lost tick whose run takes no run lock, because nothing shows that such a run has ended.
+// MayBeRunning reports whether a recorded tick may be running, or awaits its next attempt. Cancel
+// returns ErrNotRunning only if this is false, and the run lock is free.
 func (r Snapshot) MayBeRunning() bool {
 	var started, unlocked []int64
 	for _, j := range r.nodes {
@@ -187,10 +201,18 @@ func (r Snapshot) MayBeRunning() bool {
 		}
 	}
 	return slices.ContainsFunc(MergeJob(r.nodes, MaxTicks, started...).Ticks, func(t TickStatus) bool {
-		return t.Status == StatusRunning ||
-			t.Status == StatusOpen && t.Replica != "" ||
-			t.Status == StatusTaken && t.Began.IsZero() ||
-			t.Status == StatusLost && slices.Contains(unlocked, t.At.UnixMilli()) ||
-			t.Status == StatusUnknown && slices.Contains(started, t.At.UnixMilli())
+		switch t.Status {
+		case StatusRunning: // its replica may be about to take the run lock
+			return true
+		case StatusOpen: // with a replica, it awaits its next attempt; a queued tick has none
+			return t.Replica != ""
+		case StatusTaken: // a run under OverlapAllow; only a result says when a run began
+			return t.Began.IsZero()
+		case StatusLost: // a run without a run lock can continue after it was reported as lost
+			return slices.Contains(unlocked, t.At.UnixMilli())
+		case StatusUnknown: // one node has the record of a run, and the second may have restarted
+			return slices.Contains(started, t.At.UnixMilli())
+		}
+		return false
 	})
 }

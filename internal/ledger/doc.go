@@ -13,6 +13,15 @@
 // It also decides about an operator's requests ([DecideRequest], [DecideAnswer]), and merges the
 // nodes' control records ([Controls]).
 //
+// # Reading the comments
+//
+// Unless they say otherwise, the examples have three nodes, and are about the tick of 08:00. A node
+// is silent if it did not answer the read. A commit often reaches only two of the three nodes, so
+// one silent or restarted node can leave a single record of a run that happened.
+//
+// A fencing token is about the time of its claim, in microseconds. So a larger token belongs to a
+// later claim, and a token can stand in for a time.
+//
 // # Owner tokens
 //
 // Tick records and run results (see commit.lua and result.lua in package script) contain the owner

@@ -7,9 +7,12 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
-// OtherSchedules returns the job's former schedules, for each node that knows any. A stored
-// schedule with another description is among them, but none of its ticks count until it is
-// replaced: only then does the node say since when they count.
+// OtherSchedules returns the job's former schedules, for each node that knows any. description is
+// the caller's schedule.
+//
+// Suppose that a row is edited at 08:30, and that a node still stores the old schedule. That
+// schedule is in the result too, but with an empty period. The node says since when its ticks count
+// only after a replica has announced the new one.
 func (r Snapshot) OtherSchedules(description string) (byNode [][]script.FormerSchedule) {
 	for _, j := range r.nodes {
 		if j == nil {
@@ -27,13 +30,19 @@ func (r Snapshot) OtherSchedules(description string) (byNode [][]script.FormerSc
 }
 
 // ScheduleReplaced reports whether a node shows that the job had another schedule after a time.
-// stopped means that all such nodes had the job's row as stopped when that schedule ended.
+// stopped means that each such node had the job's row as deleted or invalid when that schedule
+// ended.
+//
+// Suppose that a row's checkpoint is at 08:00, and that the row gets other times at 08:30. If that
+// was an edit, the row still owes the time from 08:00. If it was deleted in between, it does not.
+// So one node that shows an edit keeps that time owed. An edit at 07:00 says nothing about that
+// time, and neither does a node that has lost the schedule.
 func (r Snapshot) ScheduleReplaced(description string, after time.Time) (replaced, stopped bool) {
 	stopped = true
 	for _, j := range r.nodes {
 		switch {
 		case j == nil:
-		case j.ScheduleSince > 0 && j.Schedule.Description != description:
+		case j.ScheduleSince > 0 && j.Schedule.Description != description: // not announced yet
 			replaced = true
 			stopped = stopped && j.Stopped
 		case len(j.Former) > 0 && j.Former[0].Until > after.UnixMilli():

@@ -49,9 +49,9 @@ func (h JobHistory) TickAt(at time.Time) (TickStatus, bool) {
 }
 
 // MergeJob computes the status of a job's ticks from each node's record. A nil entry is a node that
-// did not answer. newest is the number of recent ticks that were requested from the nodes. asked
-// lists scheduled times, in ms, that were requested explicitly; these ticks are in the result even
-// if nothing is stored for them.
+// did not answer. newest is the number of recent ticks that the read asked for. requested lists
+// further scheduled times that it asked for, in ms. These ticks are in the result even if nothing
+// is stored for them.
 //
 // Only the replica that ran a tick writes its run result, so a result on one node is proof. A
 // history therefore survives the restart of any minority of the nodes. Ticks without a result
@@ -107,7 +107,10 @@ func latestSchedule(jobs []*script.Job) (latest script.StoredSchedule) {
 // latestFormerSchedules returns the former schedules of the node that has seen the last change.
 func latestFormerSchedules(jobs []*script.Job) (former []script.FormerSchedule) {
 	for _, j := range jobs {
-		if j != nil && len(j.Former) > 0 && (former == nil || j.Former[0].Until > former[0].Until) {
+		if j == nil || len(j.Former) == 0 {
+			continue
+		}
+		if former == nil || j.Former[0].Until > former[0].Until {
 			former = j.Former
 		}
 	}
@@ -159,12 +162,17 @@ func (m *merger) listTicks(waiting, queued []time.Time, drop script.Control) (ti
 			tick.WaitsForRun = true
 		}
 		tick.Waiting = slices.ContainsFunc(waiting, tick.At.Equal)
-		if tick.Status == StatusMissed && tick.Token != 0 && drop.Since <= at && at < drop.Until {
+		// A drop of 08:10 to 08:30 does not explain a missed tick of 08:00. And a tick within that
+		// period is dropped only once a replica has recorded it as missed.
+		isClosedAsMissed := tick.Status == StatusMissed && tick.Token != 0
+		if isClosedAsMissed && drop.Since <= at && at < drop.Until {
 			tick.DroppedBy = truncate(drop.By)
 		}
 		m.fillRetry(&tick)
 		tick.Offset = storedOffset(len(m.nodes),
 			func(node int) script.Tick { return m.nodes[node].ticks[at] })
+		// If the history starts at 08:30, one node may still have a record of 08:00. That leftover
+		// is not listed as an unknown tick, unless the tick waits or the caller has asked for it.
 		if tick.Status != StatusUnknown || at > since || tick.Waiting || requested {
 			tick.Replica = truncate(tick.Replica)
 			tick.Err = truncate(tick.Err)

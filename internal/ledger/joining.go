@@ -10,14 +10,19 @@ import (
 // This file decides about records that are no majority of the nodes only because some nodes are
 // joining, or have just joined. A replica with the previous list of nodes leaves such records.
 //
-// If such a replica crashes during its commit, the tick is reported as lost. If it serves a request
-// with a long run under OverlapAllow, neither a result nor a run lock shows that, and the outcome
-// is unknown.
+// Suppose that D joins the nodes A, B and C. An old replica commits the tick of 08:00 on A and B,
+// and runs it. For a new replica, those two records are no majority of four, and never become one.
+//
+// If the old replica crashes during its commit, the tick is reported as lost. If it serves a
+// request with a long run under OverlapAllow, neither a result nor a run lock shows that run. The
+// request's outcome is then unknown.
 
-// StaysUndecided reports whether reading again cannot change a verdict of LateUndecided. That is
-// so if all nodes except the joining ones were read, and a majority has data for the tick. The
-// verdict then stems from a record that promises no run result, or from a report of the tick as
-// lost. Both would close the tick if they were on a majority.
+// StaysUndecided reports whether reading again cannot change a verdict of LateUndecided. That is so
+// if all nodes except the joining ones were read, and a majority has data for the tick.
+//
+// For example, A and B have a record that the tick was skipped, or a report of it as lost. Either
+// would close the tick if it were on a majority. Without this rule, scans would keep reading the
+// tick.
 func StaysUndecided(reads []LateRead, joining vote.Set) bool {
 	knowing := 0
 	for i, r := range reads {
@@ -41,12 +46,13 @@ func RequestBlocker(
 	return owner
 }
 
-// DecideAnswerWhileJoining is like DecideAnswer. It also finds a run begun whose record would be on
-// a majority together with the joining nodes, if a node shows that the commit has succeeded:
+// DecideAnswerWhileJoining is like DecideAnswer, but also recognizes a run of an old replica. Its
+// record must be on a majority together with the joining nodes. A new replica's incomplete commit
+// looks the same, so a node must also show that the commit has succeeded:
 //
 //   - The run has a result.
-//   - Or its replica holds the run lock although the claim is older than commitTime. A replica
-//     releases the run lock if its commit fails.
+//   - Or its replica holds the run lock, and the claim is older than commitTime. A replica takes
+//     that lock before it commits a request, and releases it if the commit fails.
 func DecideAnswerWhileJoining(
 	req script.Control, jobs []*script.Job, joining vote.Set, commitTime time.Duration,
 ) Answer {
@@ -60,12 +66,12 @@ func DecideAnswerWhileJoining(
 	}
 	for _, j := range jobs {
 		for _, t := range ticksOf(j) {
-			if t.Record.Owner != owner {
+			if t.Record.Owner != owner { // a node that missed a rerun has the first run's old token
 				continue
 			}
 			age := j.Time - time.Duration(t.Record.Fencing)*time.Microsecond
 			running := j.Holder != "" && vote.Identity(j.Holder) == vote.Identity(owner)
-			if t.Result.Owner == owner || running && age > commitTime {
+			if t.Result.Owner == owner || (running && age > commitTime) {
 				attempt, _ := parseRerun(owner)
 				return Answer{Verdict: AnswerBegun, Token: t.Record.Fencing, Owner: owner,
 					Attempt: attempt}
@@ -75,9 +81,12 @@ func DecideAnswerWhileJoining(
 	return answer
 }
 
-// LackingResults returns, by tick in ms, the results of finished runs that a node lacks although
-// its data covers the time of the tick. Once the nodes with the result have left the list, such a
-// node would suggest that the tick was lost; see LacksResult.
+// LackingResults returns the results of finished runs that must be copied to other nodes, by tick
+// in ms.
+//
+// An old replica writes the result of 08:00 only to its own nodes. A new node that has been up
+// since 07:00 lacks it. Once the old nodes have left the list, that node would suggest that the
+// tick was lost; see LacksResult.
 func (r Snapshot) LackingResults() map[int64]script.RunResult {
 	results := make(map[int64]script.RunResult)
 	for _, j := range r.nodes {
@@ -91,13 +100,15 @@ func (r Snapshot) LackingResults() map[int64]script.RunResult {
 	return results
 }
 
-// anyLacks reports whether a node has data for the time of a tick, but no result. A node with the
-// record of a later claim does not count, because it would refuse the tick's result.
+// anyLacks reports whether a node has data for the time of a tick, but no result. A node that has
+// pruned the tick does not count, and neither does one that would refuse the result. Otherwise,
+// each scan would copy the result again.
 func (r Snapshot) anyLacks(t script.Tick) bool {
 	for i, j := range r.nodes {
 		own := r.ticks[i][t.At]
-		if j != nil && j.Since.Milliseconds() < t.At && prunedUpTo(j) < t.At &&
-			own.Result.Owner == "" && own.Record.Fencing <= t.Result.Fencing {
+		coversTick := j != nil && j.Since.Milliseconds() < t.At && prunedUpTo(j) < t.At
+		hasLaterClaim := own.Record.Fencing > t.Result.Fencing // see result.lua
+		if coversTick && own.Result.Owner == "" && !hasLaterClaim {
 			return true
 		}
 	}

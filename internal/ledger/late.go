@@ -59,7 +59,7 @@ func DecideLate(reads []LateRead, abandoned func(owner string) bool) LateVerdict
 	silent := 0
 	noData := 0
 	restarted := 0
-	sawResult := false
+	mayHaveRun := false
 	for i, r := range reads {
 		records[i] = r.Read
 		switch {
@@ -75,42 +75,50 @@ func DecideLate(reads []LateRead, abandoned func(owner string) bool) LateVerdict
 		if r.Answered && r.Granted && r.Forgot {
 			restarted++
 		}
-		sawResult = sawResult || r.Lost != "" || r.Again != "" || isRequest(r.Owner)
+		rulesOutMiss := r.Lost != "" || r.Again != "" || isRequest(r.Owner)
+		mayHaveRun = mayHaveRun || rulesOutMiss
 		if r.Answered && r.Lost != "" && !abandoned(r.Lost) {
 			lost[r.Lost]++
 		}
 	}
 	dataLost := len(reads)-restarted < quorum
+	// The tick may have been reported at 08:01, with two nodes. If two nodes restart empty at
+	// 08:30, at most one has that report left. A second report would be a duplicate.
 	if dataLost && len(lost) > 0 {
-		return LateClosed // it may have been reported before the other nodes lost their data
+		return LateClosed
 	}
 	for owner, n := range lost {
 		if n >= quorum {
 			return LateClosed
 		}
+		// One node has the report, and a silent node may have it too. Only that node can show
+		// whether the replica has reported the tick, or crashed during its commit.
 		if confirmed[owner]+silent+noData >= quorum {
 			return LateUndecided
 		}
 	}
-	return decideByRecords(records, silent+noData, sawResult, dataLost, abandoned)
+	return decideByRecords(records, silent+noData, mayHaveRun, dataLost, abandoned)
 }
 
 // decideByRecords decides about a tick that has no run result. unread is the number of nodes that
-// give no information about the tick.
+// give no information about the tick. mayHaveRun means that a node has a report as lost, a retry or
+// a request. dataLost means that too few nodes have kept their data since the tick.
 func decideByRecords(
-	records []vote.Read, unread int, sawResult, dataLost bool, abandoned func(string) bool,
+	records []vote.Read, unread int, mayHaveRun, dataLost bool, abandoned func(string) bool,
 ) LateVerdict {
 	switch verdict, owner, _ := vote.DecideTick(records, abandoned); {
-	case verdict == vote.TickFree && !sawResult:
+	case verdict == vote.TickFree && !mayHaveRun:
 		return LateMissed
 	case verdict == vote.TickFree:
 		return LateLost
 	case verdict == vote.TickTaken && promisesResult(records, owner):
 		return LateLost
-	case verdict == vote.TickTaken:
+	case verdict == vote.TickTaken: // skipped, paused, missed, or a run that promises no result
 		return LateClosed
 	case dataLost:
 		return LateForgotten
+	// One node has the record of a run, and one is silent. The run may have started, and a majority
+	// has no result. So the report need not wait for the silent node.
 	case unread < vote.Majority(len(records)) && allPromiseResult(records, unread, abandoned):
 		return LateLost
 	}
@@ -128,7 +136,13 @@ func promisesResult(records []vote.Read, owner string) bool {
 }
 
 // allPromiseResult reports whether promisesResult holds for every owner that could reach a majority
-// with the help of the unread nodes. A record that a rerun has replaced does not count.
+// with the help of the unread nodes. If one node has the tick as paused and one is silent, the tick
+// may be closed already, and must not be reported as lost.
+//
+// A record that a rerun has replaced does not count. Suppose that the paused tick is rerun at 08:30
+// on two nodes. The replica crashes, and one of the two restarts empty. The third node's old record
+// would leave the tick undecided forever. But a rerun that this process has abandoned replaces
+// nothing, because it never started.
 func allPromiseResult(records []vote.Read, unread int, abandoned func(owner string) bool) bool {
 	var rerun uint64 // the fencing token of the newest rerun
 	for _, r := range records {
@@ -137,10 +151,11 @@ func allPromiseResult(records []vote.Read, unread int, abandoned func(owner stri
 		}
 	}
 	for _, r := range records {
-		if !r.Answered || r.Owner == "" || abandoned(r.Owner) || r.Fencing < rerun {
+		hasRecord := r.Answered && r.Owner != "" && !abandoned(r.Owner)
+		if !hasRecord || r.Fencing < rerun {
 			continue
 		}
-		n := unread
+		n := unread // includes the nodes that lack the data, or did not grant the claim
 		for _, o := range records {
 			if o.Answered && o.Granted && o.Knows && o.Owner == r.Owner {
 				n++
@@ -195,6 +210,8 @@ func DecideAttempt(reads []LateRead, abandoned func(owner string) bool) NextAtte
 		}
 		next.Number = max(next.Number, r.Attempt+1)
 	}
+	// If two nodes restarted empty at 08:30, they may have lost the result of the tick of 08:00. A
+	// retry could then repeat a run that has succeeded.
 	if possible < vote.Majority(len(reads)) {
 		return NextAttempt{}
 	}

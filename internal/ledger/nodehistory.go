@@ -15,6 +15,10 @@ type nodeHistory struct {
 }
 
 // newNodeHistory indexes a node's record, and determines which period the record covers.
+//
+// That period starts when the node first knew the job. If a job was added at 08:30, it has not
+// missed a tick at 08:00. An earlier record shows that the node knew the job before it stored the
+// present schedule. A restart or pruning moves the start forward.
 func newNodeHistory(j *script.Job, newest int) nodeHistory {
 	node := nodeHistory{Job: j, dataSince: math.MaxInt64}
 	if j == nil {
@@ -29,6 +33,8 @@ func newNodeHistory(j *script.Job, newest int) nodeHistory {
 		if t.Record.Owner != "" {
 			node.dataSince = min(node.dataSince, t.At-1) // the node knew the job by then
 		}
+		// The reply is full, so the node may have older ticks. Any further ticks in the reply were
+		// selected singly, and do not show that those between them are missing.
 		if i+1 == newest {
 			node.omittedUpTo = t.At - 1
 		}

@@ -6,8 +6,12 @@ import (
 	"strings"
 )
 
-// An Origin says how a tick had ended before its first rerun, whose record replaces that result. It
-// is the name of the status, followed by the ErrorID. It is empty if it was not stored.
+// An Origin says how a tick had ended before its first rerun. It is the name of the status,
+// followed by the ErrorID. It is empty if it was not stored.
+//
+// A rerun replaces the tick's result. Suppose that the tick of 08:00 fails during an outage in
+// which other ticks are missed. Without its Origin, the page would count its rerun for the missed
+// ticks.
 type Origin string
 
 const originPrefix = ".o"

@@ -57,7 +57,11 @@ func (m *merger) newPartialRead(r Snapshot) *partialRead {
 	return p
 }
 
-// mayHide reports whether a majority may have stored a tick of which the read has no record.
+// mayHide reports whether a majority may have stored a tick of which the read has no record. With
+// one silent node, there are two ways:
+//
+//   - The tick of 08:00 was committed on the silent node, and on one that restarted empty at 08:30.
+//   - The silent node and one other list the tick as waiting or queued.
 func (p *partialRead) mayHide(at time.Time) bool {
 	restarted := 0
 	for _, start := range p.starts {
@@ -71,6 +75,9 @@ func (p *partialRead) mayHide(at time.Time) bool {
 func hasTime(times []time.Time, at time.Time) bool { return slices.ContainsFunc(times, at.Equal) }
 
 // FindTick says whether the history has a tick at a time, with a known status.
+//
+// Rerun refuses an unknown tick for good, and an undecided one only until the nodes answer. A tick
+// that is older than the history is unknown, whatever a silent node has.
 func (h JobHistory) FindTick(at time.Time) (TickStatus, Finding) {
 	t, _ := h.TickAt(at)
 	// Any requested time without a record appears missed or open, even if it is not in the schedule.
@@ -101,14 +108,20 @@ func (h JobHistory) HasBacklog() Finding {
 		return Yes
 	case h.partial == nil:
 		return No
-	case h.partial.needed <= 0, len(h.partial.waiting) > 0:
+	case h.partial.needed <= 0, // the silent nodes are a majority, and may list any tick
+		len(h.partial.waiting) > 0:
 		return Undecided
 	}
 	return No
 }
 
-// WasDropped says whether a replica has dropped a tick of before.MayBeWaiting since that read. It
-// also returns Undecided while the tick still waits.
+// WasDropped says whether a replica has dropped a tick of before.MayBeWaiting. before is the read
+// that preceded the drop. The result is Undecided while the tick still waits.
+//
+// A dropped tick is recorded as missed, but a frequent job's records are soon pruned. If the tick
+// has none, before decides. A tick that was known to wait then has been dropped. But suppose that
+// only one node listed it, and too few had data for its time. That node may have been down while
+// the tick was caught up, so DropCatchUp must not return the tick.
 func (h JobHistory) WasDropped(at time.Time, before JobHistory) Finding {
 	t, _ := h.TickAt(at)
 	switch {
@@ -128,11 +141,15 @@ func (h JobHistory) WasDropped(at time.Time, before JobHistory) Finding {
 	return No
 }
 
-// showsWaiting reports whether a tick of MayBeWaiting is known not to have run.
+// showsWaiting reports whether a tick of MayBeWaiting is known not to have run. Either a majority
+// lists it, or a majority has data for its time and no record.
 func (h JobHistory) showsWaiting(at time.Time) bool {
 	return h.partial == nil || hasTime(h.Waiting, at) || hasTime(h.partial.untaken, at)
 }
 
 // IsRunUndecided reports whether a replica has claimed the tick, and too few nodes show whether its
 // run has ended.
+//
+// After Cancel, the page must not say that such a run has ended. An unknown tick without a replica,
+// such as one that waits for catch-up, shows no run.
 func (t TickStatus) IsRunUndecided() bool { return t.Status == StatusUnknown && t.Replica != "" }

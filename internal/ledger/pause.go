@@ -19,15 +19,19 @@ func isFromEarlierVersion(owner string) bool {
 const recentBeforePause = 10 * time.Minute
 
 // PauseIgnoredBy returns the identity of a replica that has recently run the job with a version
-// that ignores pauses. A tick is recent if it is the newest one, or was due after recentBeforePause
-// before the pause. The result is "" if there is no such replica, or if the job is not paused.
+// that ignores pauses. The result is "" if there is no such replica, or if the job is not paused.
+//
+// For a pause from 08:30, the ticks after 08:20 are recent. So is the newest tick, because a daily
+// job may have no other. A tick that such a version has reported as missed names no replica, so the
+// search continues.
 func (h JobHistory) PauseIgnoredBy() string {
 	if !h.Pause.Pause().InForce() {
 		return ""
 	}
 	recent := time.UnixMilli(h.Pause.Since).Add(-recentBeforePause)
 	for i, t := range h.Ticks {
-		if t.earlierVersion && t.Replica != "" && (i == 0 || t.At.After(recent)) {
+		isRecent := i == 0 || t.At.After(recent)
+		if t.earlierVersion && t.Replica != "" && isRecent {
 			return t.Replica
 		}
 	}

@@ -19,7 +19,8 @@ type Offset struct {
 }
 
 // offsetPrefix returns what precedes the seconds in an owner token. A rerun has its own letter,
-// because a rerun of v0.5.0 has ".s" with the offset of its replica, and not that of its tick.
+// because v0.5.0 wrote ".s" with another meaning: the offset that the rerunning replica had for the
+// job, which can differ from the tick's.
 func offsetPrefix(rerun bool) string {
 	if rerun {
 		return ".p"
@@ -58,7 +59,8 @@ type newestOffset struct {
 }
 
 func (n *newestOffset) add(owner string, fencing uint64) {
-	if owner == "" || n.Known && fencing <= n.fencing {
+	hasNewer := n.Known && fencing <= n.fencing
+	if owner == "" || hasNewer {
 		return
 	}
 	n.claimed = true
@@ -79,7 +81,11 @@ func RecordedOffset(reads []vote.Read) (offset Offset, recorded bool) {
 }
 
 // storedOffset returns the offset of a tick, given what each node stores. A result counts only if
-// no node has the record, because a further attempt or a report has the offset of its own replica.
+// no node has the tick record.
+//
+// Suppose that the period of 08:00 runs at 08:10, and that a deploy changes the offset to 20
+// minutes. A new replica that retries or reports the tick writes its own offset into the result. By
+// that offset, the tick would belong to 07:50, and the period of 08:00 could run again.
 func storedOffset(nodes int, tickOn func(node int) script.Tick) Offset {
 	var records, results newestOffset
 	for i := range nodes {

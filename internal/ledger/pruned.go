@@ -26,8 +26,10 @@ var statusByKind = map[string]Status{script.StateMiss: StatusMissed,
 	script.OutcomeLost: StatusLost, script.OutcomeFail: StatusFailed}
 
 // prunedSpans returns the spans of the node with the median count, if a majority knows of such
-// ticks. A single node may have missed the report of some ticks, or their reruns. listed is the
-// merged history.
+// ticks. listed is the merged history.
+//
+// One node's count is not reliable. A node that was down while ticks were reported as missed counts
+// too few. One that was down during their reruns counts ticks that have since succeeded.
 func (m *merger) prunedSpans(listed []TickStatus, drop script.Control) []PrunedSpan {
 	var byNode [][]PrunedSpan
 	for _, n := range m.nodes {
@@ -65,8 +67,11 @@ func (h JobHistory) SpansSince(status Status) time.Time {
 	return time.Time{}
 }
 
-// countAboutToPrune counts the nodes without spans that still have a missed, lost or failed tick
-// which the merged history no longer lists.
+// countAboutToPrune counts the nodes that have no spans yet, but store a missed, lost or failed
+// tick that is not in listed.
+//
+// Nodes do not prune at the same moment. A tick can thus leave the merged history while only one
+// node has counted it. It would then be neither listed nor counted.
 func (m *merger) countAboutToPrune(listed []TickStatus) (nodes int) {
 	isUnlisted := func(t script.Tick) bool {
 		_, counts := statusByKind[cmp.Or(t.Result.Outcome, t.Record.State)]
@@ -88,8 +93,14 @@ func total(spans []PrunedSpan) (ticks int) {
 	return ticks
 }
 
-// prunedSpans returns the node's spans, without the ticks that other nodes still have, and without
-// spans that an operator has dropped.
+// prunedSpans returns the node's spans, without the ticks in listed.
+//
+// Suppose that the node has pruned three missed ticks from 07:00 to 08:00, and that another node
+// still has the last. The history lists that tick, as missed or with the status of its rerun, so
+// the span counts two.
+//
+// A span of missed ticks is left out if an operator has dropped all of it. A drop of only some of
+// its ticks leaves the count as it is.
 func (n nodeHistory) prunedSpans(listed []TickStatus, drop script.Control) (spans []PrunedSpan) {
 	for _, stored := range n.Pruned {
 		s := PrunedSpan{TickStatus{At: timeOf(stored.First), Status: statusByKind[stored.Kind]},
@@ -100,7 +111,9 @@ func (n nodeHistory) prunedSpans(listed []TickStatus, drop script.Control) (span
 			s.Cause = Cause(cause)
 		}
 		for _, t := range listed {
-			if s.Covers(t.At) && n.ticks[t.At.UnixMilli()].At == 0 && (t.Status == s.Status || t.Rerun) {
+			prunedHere := s.Covers(t.At) && n.ticks[t.At.UnixMilli()].At == 0
+			wasCounted := t.Status == s.Status || t.Rerun
+			if prunedHere && wasCounted {
 				s.Count--
 			}
 		}

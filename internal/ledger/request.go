@@ -11,14 +11,19 @@ import (
 // tick. The request names the fencing token that it replaces: the one that the history showed, or 0
 // for a manual run.
 //
-// A rerun is the only commit that replaces a record which was on a majority. If it reaches only a
-// minority, it can destroy the first run's majority, so that the tick looks free. The rules Q1 to
-// Q18 prevent that. integration/model/request/config.go states them, and that model checks them.
+// A rerun is the only commit that replaces a record which was on a majority. Suppose that the tick
+// of 08:00 ran with records on the nodes A and B. At 08:30 a rerun overwrites the record on A, and
+// its replica crashes. Now no record is on a majority, so the tick looks free, and a catch-up would
+// run it again. The rules Q1 to Q18 prevent that. integration/model/request/config.go states them,
+// and that model checks them.
 //
-// Three rare cases remain. A rerun that reaches only a minority can make its tick appear lost. Two
-// concurrent reruns can both run if a node with a slow clock accepts the first, and then restarts
-// empty. And the outcome is unknown on healthy nodes if the tick is older than the rest of the
-// history, and is dropped before the caller reads it.
+// Three rare cases remain:
+//
+//   - A rerun that reaches only a minority can make its tick appear lost.
+//   - Two concurrent reruns can both run if a node with a slow clock accepts the first, and then
+//     restarts empty.
+//   - The caller learns no outcome if the tick is older than the rest of the history, and the nodes
+//     prune it before the caller reads it.
 
 // A RequestVerdict says whether a replica may serve a request.
 type RequestVerdict uint8
@@ -71,6 +76,11 @@ func DecideRequest(
 }
 
 // readsForRequest turns the nodes' records of a tick into their records of a request.
+//
+// Suppose that the rerun is requested at 08:30. The record of the run that it replaces is no
+// obstacle, so it is left out. A node that restarted at 08:10 has lost only such records, and
+// counts as read. A node that restarted at 08:31, or has pruned the tick, may have lost the record
+// of a replica that served this request.
 func readsForRequest(req script.Control, reads []vote.Read) []vote.Read {
 	reads = slices.Clone(reads)
 	for i := range reads {
@@ -97,12 +107,16 @@ func isSuperseded(req script.Control, reads []vote.Read) bool {
 }
 
 // mayHaveMajority reports whether an owner's record of a tick may be, or may have been, on a
-// majority. A node counts as having the record unless it was read, and has all data since the
-// tick's scheduled time.
+// majority. A node counts as having the record if:
+//
+//   - it is silent;
+//   - it has not granted the caller's claim, so that the owner's commit can still arrive;
+//   - or it has restarted since the tick's scheduled time, or has pruned the tick.
 func mayHaveMajority(owner string, at int64, reads []vote.Read) bool {
 	nodes := 0
 	for _, r := range reads {
-		intact := r.Answered && r.Granted && r.Since < at && keepsTick(r, at)
+		wasRead := r.Answered && r.Granted
+		intact := wasRead && r.Since < at && keepsTick(r, at)
 		if r.Owner == owner || !intact {
 			nodes++
 		}
@@ -190,9 +204,15 @@ func DecideFirstRun(
 	return vote.DecideTick(reads, abandoned)
 }
 
-// rerunCutoffs returns, for each tick that has a rerun record on some node, the smallest fencing
-// token that readers do not ignore. A rerun's commit deletes the earlier result only on the nodes
-// that it reaches. The result is nil if there is no rerun.
+// rerunCutoffs returns the cutoff of each tick that has a rerun record on some node, or nil if
+// there is none. The cutoff is the smallest fencing token that counts for the tick.
+//
+// A rerun's commit deletes the earlier result only on the nodes that it reaches. Suppose that the
+// tick fails at 08:00, and that one node misses its rerun at 08:30. One result is proof, so the
+// tick would read as failed while its rerun is running. The cutoff is therefore the token of 08:30.
+//
+// If the rerun cannot have been on a majority, it never started. The cutoff is then the token of
+// 08:00, which the rerun was to replace.
 func rerunCutoffs(jobs []*script.Job) (cutoffs map[int64]uint64) {
 	for _, j := range jobs {
 		for _, t := range ticksOf(j) {
@@ -230,6 +250,8 @@ func hideReplaced(jobs []*script.Job, cutoffs map[int64]uint64) []*script.Job {
 			switch cutoff := cutoffs[t.At]; {
 			case t.Result.Fencing < cutoff:
 				job.Ticks[k].Result = script.RunResult{}
+			// A report as lost keeps the node's last attempt in place of the error; see commit.lua.
+			// If the node missed the rerun, that attempt belongs to the first run.
 			case t.Result.Outcome == script.OutcomeLost && t.LastAttempt().Fencing < cutoff: // Q18
 				job.Ticks[k].Result.Err = ""
 			}

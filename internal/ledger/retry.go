@@ -6,8 +6,12 @@ import "time"
 // Nothing shows whether its replica is alive. With a retry at 03:01, it has "no result" from 04:01.
 const maxRetryAge = time.Hour
 
-// fillRetry adds the last failed call to the status of a run that may be in progress. Only the
-// run's replica writes it, so one node is enough.
+// fillRetry adds the last failed call to the status of a run that may be in progress: one that
+// holds the run lock, or one under OverlapAllow that has no result. Only the run's replica writes
+// such a call, so one node is enough.
+//
+// The call must have the run's token. A node that missed a rerun can still have a failed call of
+// the first run, which would make the rerun read as retrying.
 func (m *merger) fillRetry(tick *TickStatus) {
 	if tick.Status != StatusRunning && (tick.Status != StatusTaken || !tick.Began.IsZero()) {
 		return

@@ -13,16 +13,21 @@ import (
 // the job's schedule, including across restarts.
 
 // ScheduleSince returns the time since which a majority of the nodes has stored the schedule with
-// this description, or the zero time. A restarted node may have lost an earlier date, so it counts
-// with the earliest date of the other nodes.
+// this description, or the zero time. Earlier ticks were not missed, because no replica had the
+// schedule.
+//
+// Suppose that all nodes store the schedule at 07:00, and that two restart empty at 08:30. They get
+// it again at 08:31, which would hide the tick of 08:00. So such a node counts with the earliest
+// time of any node, unless it now has another schedule.
 func (r Snapshot) ScheduleSince(description string) time.Time {
 	first := int64(math.MaxInt64)
 	for _, j := range r.nodes {
 		first = min(first, scheduleSince(j, description))
 	}
 	return timeOf(r.majority(func(j *script.Job) int64 {
-		if j.Since.Milliseconds() > first && !survivedRestart(j) &&
-			(j.ScheduleSince == 0 || j.Schedule.Description == description) {
+		restartedEmpty := j.Since.Milliseconds() > first && !survivedRestart(j)
+		hasOtherSchedule := j.ScheduleSince != 0 && j.Schedule.Description != description
+		if restartedEmpty && !hasOtherSchedule {
 			return first
 		}
 		return scheduleSince(j, description)
@@ -37,9 +42,12 @@ func (r Snapshot) HasSchedule() bool {
 }
 
 // WasScheduled reports whether the job had a tick at the given time, in ms, that may still need to
-// run. That is the case if a replica had this schedule before that time, and no later tick has been
-// committed. Replicas of the first release store no schedule, so an earlier run of theirs counts
-// instead.
+// run. A replica that starts at 08:00:05 asks this about the tick of 08:00. The tick must not run
+// if the job or its schedule is new in this deploy. So a replica must have had this schedule before
+// that time. The tick must also have no result, and no later tick may have been committed.
+//
+// Replicas of the first release store no schedule, so an earlier run of theirs counts instead. But
+// if a later release has run the job too, only the stored schedule counts.
 func WasScheduled(jobs []*script.Job, description string, at int64) bool {
 	r := Snapshot{nodes: jobs}
 	var ticks []script.Tick
@@ -50,7 +58,8 @@ func WasScheduled(jobs []*script.Job, description string, at int64) bool {
 		return IsManual(t.Record.Owner) || IsManual(t.Result.Owner)
 	})
 	if slices.ContainsFunc(ticks, func(t script.Tick) bool {
-		return t.At > at || t.At == at && t.Result.Outcome != ""
+		hasEnded := t.At == at && t.Result.Outcome != ""
+		return t.At > at || hasEnded
 	}) {
 		return false
 	}
@@ -59,7 +68,8 @@ func WasScheduled(jobs []*script.Job, description string, at int64) bool {
 	}
 	var ran, storesSchedule bool
 	for _, t := range ticks {
-		ran = ran || t.Record.State == script.StateRun && isFromEarlierVersion(t.Record.Owner)
+		byFirstRelease := t.Record.State == script.StateRun && isFromEarlierVersion(t.Record.Owner)
+		ran = ran || byFirstRelease
 		storesSchedule = storesSchedule || t.Result.Outcome != "" || script.PromisesResult(t.Record.State)
 	}
 	return ran && !storesSchedule
@@ -81,6 +91,10 @@ func survivedRestart(j *script.Job) bool {
 
 // restoredSince returns how far back a node's data goes, in ms, including what it has loaded after
 // restarts.
+//
+// Suppose that a node restarts from its file at 08:30. If it has a schedule that was stored at
+// 07:00, it has loaded the job's ticks since then too. For a job that the node never knew, only
+// KeptSince says how far back the file goes.
 func restoredSince(j *script.Job) int64 {
 	since := j.Since.Milliseconds()
 	if survivedRestart(j) { // the schedule shares a hash with the ticks
@@ -96,14 +110,21 @@ func restoredSince(j *script.Job) int64 {
 // time.
 func (r Snapshot) IsNewSince(at time.Time) bool {
 	return !slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
-		return j != nil && (j.ScheduleSince > 0 && j.ScheduleSince < at.UnixMilli() ||
-			len(j.Ticks) > 0 && j.Ticks[len(j.Ticks)-1].At < at.UnixMilli())
+		if j == nil {
+			return false
+		}
+		hasOlderSchedule := j.ScheduleSince > 0 && j.ScheduleSince < at.UnixMilli()
+		hasOlderTick := len(j.Ticks) > 0 && j.Ticks[len(j.Ticks)-1].At < at.UnixMilli()
+		return hasOlderSchedule || hasOlderTick
 	})
 }
 
-// FirstVoteTime returns when a majority of the nodes started voting. It returns the zero time
-// unless the job was first stored while those nodes were new, and no run started well before they
-// voted.
+// FirstVoteTime returns when a majority of the nodes started voting, if the job is as new as the
+// nodes. Otherwise it returns the zero time.
+//
+// Suppose that new nodes get a job at 08:00:01, and vote from 08:00:10. The job has not missed the
+// ticks in between. Nodes that have restarted look the same, but then those ticks must be reported.
+// An older schedule or tick shows a restart, and so does a run that began well before 08:00:10.
 func (r Snapshot) FirstVoteTime(maxTTL time.Duration) time.Time {
 	votes := timeOf(r.majority(func(j *script.Job) int64 { return (j.Since + maxTTL).Milliseconds() }))
 	if !r.IsNewSince(votes.Add(-2 * maxTTL)) {
@@ -117,101 +138,6 @@ func (r Snapshot) FirstVoteTime(maxTTL time.Duration) time.Time {
 		}
 	}
 	return votes
-}
-
-// LacksResult reports whether the result of the tick scheduled at the given time, in ms, is missing
-// although a node should have it. That requires all of the following:
-//
-//   - A node has kept its data, or has stored the schedule, since before the tick.
-//   - No node has pruned that period.
-//   - No node has a tick record that promises no result.
-//   - Later ticks do not show that the tick was handled.
-//
-// After a restart this is no proof, because the restored data may be old. It is still a reason to
-// report the tick.
-func (r Snapshot) LacksResult(at int64, description string) (lacks bool) {
-	for i, j := range r.nodes {
-		t, has := r.ticks[i][at]
-		if j != nil && !has && prunedUpTo(j) >= at ||
-			t.Record.Owner != "" && !script.PromisesResult(t.Record.State) {
-			return false
-		}
-		lacks = lacks || scheduleSince(j, description) < at ||
-			j != nil && j.Since > 0 && restoredSince(j) < at
-	}
-	return lacks && !r.wasHandled(at)
-}
-
-// handledWithin is how long running replicas take at most to close an overdue tick.
-const handledWithin = 2 * time.Minute
-
-// wasHandled reports whether replicas committed other ticks well after the given tick, and before a
-// majority of the nodes restarted. If so, they have handled the given tick, and a node without it
-// was merely offline. Skipped ticks do not count, because the given tick's own run may have blocked
-// them. Reruns do not count, because they may have happened after the restart.
-//
-// But a handled tick was on a majority. So it was not handled if a majority has kept its data, and
-// lacks the tick.
-//
-// This is an estimate. After such a restart, a new replica can leave a frequent job's tick
-// unreported, and can report a rare job's tick as lost although it ran or was reported before.
-func (r Snapshot) wasHandled(at int64) bool {
-	restart := r.restartTime()
-	later := false
-	lacking := 0
-	for i, j := range r.nodes {
-		if r.ticks[i][at].IsOpen() { // it may have run until the restart; see HasStaleRecord
-			return false
-		}
-		if j != nil && r.ticks[i][at].At == 0 && restoredSince(j) < at {
-			lacking++
-		}
-		later = later || slices.ContainsFunc(ticksOf(j), func(t script.Tick) bool {
-			skipped := t.Record.State == script.StateSkip || t.Result.Outcome == script.OutcomeSkip
-			return !skipped && t.Result.Outcome != script.OutcomeLost && !IsRerun(t.Result.Owner) &&
-				!IsRerun(t.Record.Owner) &&
-				at+handledWithin.Milliseconds() < t.At && t.At < restart
-		})
-	}
-	return later && lacking < vote.Majority(len(r.nodes))
-}
-
-// HasStaleRecord reports whether a node shows the given tick as unfinished, although its run was
-// over well before a majority of the nodes restarted. Two later runs prove that. The first held the
-// run lock, so the tick's run was over. The second started well after the first, so the replicas
-// had time to handle the tick. Skipped ticks prove neither.
-func (r Snapshot) HasStaleRecord(at int64) bool {
-	isOpen := func(ticks map[int64]script.Tick) bool { return ticks[at].IsOpen() }
-	if !slices.ContainsFunc(r.ticks, isOpen) {
-		return false
-	}
-	restart := r.restartTime()
-	firstEnd := int64(math.MaxInt64)
-	lastClaim := int64(0)
-	for _, run := range r.runsAfter(at) {
-		if claim := int64(run.Fencing / 1000); claim < restart {
-			firstEnd = min(firstEnd, claim+run.Took.Milliseconds())
-			lastClaim = max(lastClaim, claim)
-		}
-	}
-	return lastClaim-firstEnd > handledWithin.Milliseconds()
-}
-
-// RestartedSince reports whether so many nodes have restarted since the given time, in ms, that the
-// others are no majority. It ignores TrustRestored.
-func (r Snapshot) RestartedSince(at int64) bool {
-	others := 0
-	for _, j := range r.nodes {
-		if j == nil || j.Since.Milliseconds() < at {
-			others++
-		}
-	}
-	return others < vote.Majority(len(r.nodes))
-}
-
-// restartTime returns how far back the datasets of a majority of the nodes go, in ms.
-func (r Snapshot) restartTime() int64 {
-	return r.majority(func(j *script.Job) int64 { return j.Since.Milliseconds() })
 }
 
 // mergeConflicts returns the newest conflict of schedules, if a majority of the nodes has one in

@@ -11,7 +11,10 @@ import (
 const MinSetback = time.Minute
 
 // BlockedUntil returns the time up to which a majority of the nodes has recorded ticks that are not
-// due yet, or zero. No node accepts a tick early, so their clocks have been set back since.
+// due yet, or zero.
+//
+// No node accepts a tick early. So if the nodes have a record of 09:00 while their clocks show
+// 08:00, those clocks have been set back. The ticks up to 09:00 then look taken, and do not run.
 //
 // No replica can know which time was right. Ignoring those records would repeat ticks if the step
 // back is the error. So replicas only warn, and an operator resets the nodes.

@@ -97,8 +97,13 @@ func (t *TickStatus) setOwner(owner string) {
 }
 
 // IsTick reports whether a record or a report shows that the job had a tick at a requested time.
+//
+// A caller can ask about any time. For an hourly job, 08:17 reads as missed, although nothing was
+// due.
 func (t TickStatus) IsTick() bool {
-	return t.Token != 0 || t.Status == StatusLost || (t.Owed || t.Status == StatusGivenUp) && !t.IfDue
+	isRecorded := t.Token != 0 || t.Status == StatusLost // a report as lost needs no tick record
+	isReported := (t.Owed || t.Status == StatusGivenUp) && !t.IfDue
+	return isRecorded || isReported
 }
 
 // IsUntried reports whether the tick is owed, and no run of it is recorded.

@@ -10,8 +10,8 @@ import (
 )
 
 // UnlockedSuffix precedes ClaimSuffix in the owner token of a claim whose run takes no run lock,
-// but stores a result. The state cannot say so: earlier versions would report such a run as lost at
-// once.
+// but stores a result. The record's state cannot promise that result: earlier versions would find
+// no run lock, and report the run as lost at once.
 const UnlockedSuffix = ".u"
 
 // An UnlockedRun is a run that holds no run lock.

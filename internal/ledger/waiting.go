@@ -30,7 +30,8 @@ func (r Snapshot) WaitingForRun() []time.Time {
 
 func waitingForRunOf(j *script.Job) []int64 { return j.WaitingForRun }
 
-// listed returns the ticks that the needed number of nodes lists, unless they are pruned.
+// listed returns the ticks that the needed number of nodes lists. It omits pruned ticks, which may
+// have run without leaving a record.
 func (r Snapshot) listed(listOf func(*script.Job) []int64, needed int) (ticks []time.Time) {
 	nodes, pruned := make(map[int64]int), r.majority(prunedUpTo)
 	for _, j := range r.nodes {
@@ -55,8 +56,12 @@ func (r Snapshot) ListsWaiting() bool {
 	})
 }
 
-// stillWaiting returns the listed ticks that no replica has taken. It omits ticks whose records
-// the nodes may have left out of their replies.
+// stillWaiting returns the listed ticks that no replica has taken or reported as lost. A tick stays
+// in the stored list for a while after that.
+//
+// It omits ticks whose records the nodes may have left out of their replies. If a read of the
+// newest ticks ends at 08:30, the tick of 08:00 may have run, unless the read has also asked for
+// that time.
 func (m *merger) stillWaiting(listed []time.Time) []time.Time {
 	return slices.DeleteFunc(listed, func(at time.Time) bool {
 		ms, covering := at.UnixMilli(), 0
@@ -72,6 +77,9 @@ func (m *merger) stillWaiting(listed []time.Time) []time.Time {
 
 // mayHaveStarted reports whether a node has a record of the tick, and the nodes that were not read
 // could make that a majority.
+//
+// A queued tick stays in the stored list for a while after it has started. If one of its two nodes
+// is then silent, the history would show a running tick as queued.
 func (m *merger) mayHaveStarted(tick TickStatus) bool {
 	return tick.Status == StatusUnknown && slices.ContainsFunc(m.nodes, func(n nodeHistory) bool {
 		return n.ticks[tick.At.UnixMilli()].Record.Owner != ""
