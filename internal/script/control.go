@@ -120,19 +120,23 @@ func (p Pause) InForce() bool { return p.Since > 0 && p.Until == 0 }
 
 // Covers reports whether a scheduled time, in ms, lies within the pause.
 func (p Pause) Covers(at int64) bool {
-	return p.Since > 0 && p.Since <= at && (p.Until == 0 || at < p.Until)
+	hasBegun := p.Since > 0 && p.Since <= at
+	hasEnded := p.Until != 0 && at >= p.Until
+	return hasBegun && !hasEnded
 }
 
 // KeepsJob reports whether the job must stay listed and must not retire: during the pause and for a
 // day after it, so that an operator can rerun the paused ticks.
 func (p Pause) KeepsJob(now time.Time) bool {
-	return p.InForce() || p.Since > 0 && now.Sub(time.UnixMilli(p.Until)) < 24*time.Hour
+	endedRecently := p.Since > 0 && now.Sub(time.UnixMilli(p.Until)) < 24*time.Hour
+	return p.InForce() || endedRecently
 }
 
 // Newer returns whichever of the two pauses wins. As with [Control.After], a pause that has ended
 // wins a tie.
 func (p Pause) Newer(other Pause) Pause {
-	if other.Version > p.Version || other.Version == p.Version && p.InForce() && !other.InForce() {
+	winsTie := other.Version == p.Version && p.InForce() && !other.InForce()
+	if other.Version > p.Version || winsTie {
 		return other
 	}
 	return p

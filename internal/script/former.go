@@ -22,7 +22,8 @@ func parseFormer(text string) (all []FormerSchedule) {
 		complete := split(line, fields[:])
 		since, sinceErr := strconv.ParseInt(fields[0], 10, 64)
 		until, untilErr := strconv.ParseInt(fields[1], 10, 64)
-		if complete && sinceErr == nil && untilErr == nil && len(all) < MaxFormer {
+		isValid := complete && sinceErr == nil && untilErr == nil
+		if isValid && len(all) < MaxFormer {
 			all = append(all, FormerSchedule{since, until, fields[2]})
 		}
 	}

@@ -64,7 +64,10 @@ func (t Tick) LastAttempt() (c RunResult) {
 // IsOpen reports whether the tick is committed with the promise of a result, and this node has no
 // result yet.
 func (t Tick) IsOpen() bool {
-	return t.Result.Outcome == OutcomeTry || t.Result.Outcome == "" && PromisesResult(t.Record.State)
+	if t.Result.Outcome == "" {
+		return PromisesResult(t.Record.State)
+	}
+	return t.Result.Outcome == OutcomeTry
 }
 
 // A Job is what one node stores about a job and its ticks.

@@ -79,7 +79,10 @@ func ParseLists(text string) (ListsReply, error) {
 const maxNodeName = 32
 
 func isNotAlphanumeric(r rune) bool {
-	return !('0' <= r && r <= '9' || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z')
+	isDigit := '0' <= r && r <= '9'
+	isLower := 'a' <= r && r <= 'z'
+	isUpper := 'A' <= r && r <= 'Z'
+	return !isDigit && !isLower && !isUpper
 }
 
 // ParseFindKeys parses the reply of findkeys.lua. The result has one element for each key.

@@ -26,9 +26,10 @@ type cronCalendar struct {
 }
 
 func newCronCalendar(wall *pattern, zone *time.Location, bounds Bounds) cronCalendar {
+	byPolicy := bounds.DSTPolicy == gocron.DaylightSavingsTimeRunAfterTransition
+	byDefault := bounds.DSTPolicy == gocron.DaylightSavingsTimeDefault && !wall.isHourly()
 	return cronCalendar{wall: wall, zone: zone, from: bounds.earliest(),
-		runAfter: bounds.DSTPolicy == gocron.DaylightSavingsTimeRunAfterTransition ||
-			bounds.DSTPolicy == gocron.DaylightSavingsTimeDefault && !wall.isHourly()}
+		runAfter: byPolicy || byDefault}
 }
 
 // likeGocron returns the calendar that a user's gocron scheduler in the given location follows by

@@ -102,6 +102,8 @@ func sundayAsZero(part string) string {
 // them differently. Otherwise it returns "".
 func dialectWarning(fields []string, hasSeconds bool, p *pattern, write dayAdvice) string {
 	day, weekday := fields[dayField], fields[weekdayField]
+	hasStarredDays := strings.HasPrefix(day, "*") || strings.HasPrefix(weekday, "*")
+	hasWeekdayStep := strings.HasPrefix(weekday, "*") && stepOf(weekday) > 1
 	switch {
 	case hasSeconds && looksLikeAWS(fields):
 		return fmt.Sprintf("is read with seconds first: second %.20s, minute %.20s, hour %.20s."+
@@ -110,13 +112,13 @@ func dialectWarning(fields []string, hasSeconds bool, p *pattern, write dayAdvic
 	case day == "?" && hasQuartzNumbers(weekday):
 		return "is read with Sunday as 0, so it runs on " + p.weekdayNames() +
 			". Quartz and AWS count Sunday as 1: write the days as names, such as MON-FRI"
-	case p.eitherDay && (hasSeconds || day[0] == '*' || weekday[0] == '*'):
+	case p.eitherDay && (hasSeconds || hasStarredDays):
 		other := "Unix cron"
 		if hasSeconds {
 			other = "Spring"
 		}
 		return runsOnEitherDay + ". " + other + " needs both to match: " + write.eitherDay
-	case hasSeconds && day != "?" && weekday[0] == '*' && stepOf(weekday) > 1:
+	case hasSeconds && day != "?" && hasWeekdayStep:
 		return "counts the step from Sunday, so it runs on " + p.weekdayNames() +
 			". Spring counts from Monday: write the days as names, such as MON,WED,FRI"
 	}
@@ -251,7 +253,8 @@ func explainField(i int, text string) string {
 	f := cronFields[i]
 	for part := range strings.SplitSeq(strings.ToUpper(text), ",") {
 		for _, u := range unsupported {
-			if (u.field < 0 || u.field == i) && u.syntax.MatchString(part) && !parsesAsField(i, part) {
+			appliesToField := u.field < 0 || u.field == i
+			if appliesToField && u.syntax.MatchString(part) && !parsesAsField(i, part) {
 				return u.advice
 			}
 		}

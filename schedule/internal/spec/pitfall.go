@@ -53,12 +53,14 @@ const runsOnEitherDay = "runs on each day that matches the day of the month or t
 // eitherDayPitfall finds "8-14 * TUE" and "2 * TUE", which are often meant as the second Tuesday,
 // and "1 * MON-FRI", which is meant as the first weekday.
 func eitherDayPitfall(p *pattern, write dayAdvice) string {
-	if !p.eitherDay || p.days == setOf(1, 31) && p.weekdays == setOf(0, 6) {
+	allowsAllDays := p.days == setOf(1, 31) && p.weekdays == setOf(0, 6)
+	if !p.eitherDay || allowsAllDays {
 		return ""
 	}
 	// Two days and one weekday are how cron's manual shows that either field may match.
-	if p.days.hasNeighbors() || p.weekdays.len() > 1 ||
-		p.weekdays != 0 && (p.days.len() != 2 || len(p.dayRules) > 0) {
+	hasTwoPlainDays := p.days.len() == 2 && len(p.dayRules) == 0
+	isUnlikeManual := p.weekdays != 0 && !hasTwoPlainDays
+	if p.days.hasNeighbors() || p.weekdays.len() > 1 || isUnlikeManual {
 		return runsOnEitherDay + ", not only on those that match both: " + write.eitherDay
 	}
 	return ""
@@ -68,11 +70,13 @@ func eitherDayPitfall(p *pattern, write dayAdvice) string {
 func stepPitfall(fields []string, p *pattern, write dayAdvice) string {
 	advice := ". A crontab cannot count days or weeks across months: for twice a month, " +
 		write.twiceAMonth
-	if step := stepOf(fields[dayField]); step >= 7 && step <= 31 {
+	step := stepOf(fields[dayField])
+	if step >= 7 && step <= 31 {
 		return fmt.Sprintf("does not run every %d days: the step starts again each month, so it runs"+
 			" on day %s", step, joinList(p.days.values(), strconv.Itoa)) + advice
-	} else if step > 1 && step < 7 && !strings.ContainsAny(fields[dayField], ",-") &&
-		p.breaksDayStep(step) {
+	}
+	isShortStep := step > 1 && step < 7
+	if isShortStep && !hasListOrRange(fields[dayField]) && p.breaksDayStep(step) {
 		text := fmt.Sprintf("does not run every %d days: the step starts again each month. To keep"+
 			" these days, write %d-31/%[1]d", step, p.days.from(1))
 		if isMeantAsInterval(fields, dayField) {
@@ -82,12 +86,16 @@ func stepPitfall(fields []string, p *pattern, write dayAdvice) string {
 	}
 	weekday := fields[weekdayField]
 	low, high, ok := cronFields[weekdayField].bounds(weekday)
-	if step := stepOf(weekday); ok && low == high && step > 1 && step <= 7 ||
-		weekday == "*/2" && fields[dayField] == "*" {
+	weekdayStep := stepOf(weekday)
+	stepsFromOneDay := ok && low == high && weekdayStep > 1 && weekdayStep <= 7
+	isEveryOther := weekday == "*/2" && fields[dayField] == "*"
+	if stepsFromOneDay || isEveryOther {
 		return "skips no week: the step counts days, so it runs every " + p.weekdayNames() + advice
 	}
 	return ""
 }
+
+func hasListOrRange(field string) bool { return strings.ContainsAny(field, ",-") }
 
 // breaksDayStep reports whether the gap from one of the pattern's months into the next can differ
 // from the step of its days.
@@ -134,8 +142,8 @@ func unevenStepPitfall(fields []string, p *pattern) string {
 	} {
 		field, step := cronFields[f.index], stepOf(fields[f.index])
 		count := field.last - field.first + 1
-		if step > count || count%step == 0 || strings.ContainsAny(fields[f.index], ",-") ||
-			!f.recurs() {
+		hasEqualGaps := step > count || count%step == 0
+		if hasEqualGaps || hasListOrRange(fields[f.index]) || !f.recurs() {
 			continue
 		}
 		advice := fmt.Sprintf("a step that divides %d", count)
@@ -199,7 +207,8 @@ func repeatPitfall(fields []string, c cronCalendar, now, stop time.Time) string 
 		inRange := strings.Contains(fields[hourField], "-") &&
 			(c.wall.hours.has(at.Hour()+1) || c.wall.hours.has((at.Hour()+23)%24))
 		repeats := !at.Before(change) && at.Before(change.Add(back))
-		if repeats && !inRange && (stop.IsZero() || at.Before(stop)) {
+		isBeforeStop := stop.IsZero() || at.Before(stop)
+		if repeats && !inRange && isBeforeStop {
 			return "runs twice at " + formatClock(at.Clock()) + " and at its other times in that hour" +
 				" when the clocks go back in " + at.Month().String() +
 				". To run once, choose another hour, or give each time its own schedule"

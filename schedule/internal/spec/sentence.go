@@ -142,7 +142,11 @@ func (p *pattern) sentence() string {
 // " on Monday".
 func (p *pattern) dayPhrase() (period, days string) {
 	anyDay, anyWeekday := p.days == setOf(1, 31), p.weekdays == setOf(0, 6)
-	if anyDay && anyWeekday || p.eitherDay && (anyDay || anyWeekday) {
+	isDaily := anyDay && anyWeekday
+	if p.eitherDay {
+		isDaily = anyDay || anyWeekday
+	}
+	if isDaily {
 		return "day", ""
 	}
 	var monthly, weekly []string

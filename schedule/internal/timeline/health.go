@@ -61,7 +61,7 @@ func (h *History) OldestRun() (ledger.TickStatus, bool) {
 
 // IsUnfinished reports whether the run of a tick may still be in progress.
 func (h *History) IsUnfinished(t ledger.TickStatus) bool {
-	return t.Status == ledger.StatusRunning || h.Overlaps && HasNoResult(t)
+	return t.Status == ledger.StatusRunning || (h.Overlaps && HasNoResult(t))
 }
 
 // IsDisplaced reports whether a tick was skipped because of a manual run or a rerun that has ended.
@@ -69,15 +69,17 @@ func (h *History) IsUnfinished(t ledger.TickStatus) bool {
 func (h *History) IsDisplaced(t ledger.TickStatus) bool {
 	return t.Status == ledger.StatusSkipped &&
 		slices.ContainsFunc(h.Ticks, func(run ledger.TickStatus) bool {
-			return (run.Manual || run.Rerun) && HasEnded(run) && run.Token < t.Token &&
-				EndOf(run).After(t.At) && !h.hasWaited(t.At, EndOf(run))
+			isRequest := run.Manual || run.Rerun
+			blockedTick := HasEnded(run) && run.Token < t.Token && EndOf(run).After(t.At)
+			return isRequest && blockedTick && !h.hasWaited(t.At, EndOf(run))
 		})
 }
 
 // hasWaited reports whether a tick that was due between two times is queued or has started.
 func (h *History) hasWaited(after, before time.Time) bool {
 	return slices.ContainsFunc(h.Ticks, func(t ledger.TickStatus) bool {
-		return t.At.After(after) && t.At.Before(before) &&
-			(t.WaitsForRun || !t.Began.IsZero() && !t.Manual && !t.Rerun)
+		isBetween := t.At.After(after) && t.At.Before(before)
+		startedBySchedule := !t.Began.IsZero() && !t.Manual && !t.Rerun
+		return isBetween && (t.WaitsForRun || startedBySchedule)
 	})
 }

@@ -55,8 +55,9 @@ func (h *History) Update(latest ledger.JobHistory, majority bool) {
 // recentTicks returns the value of History.Recent.
 func recentTicks(ticks []ledger.TickStatus) []ledger.TickStatus {
 	ignored := func(t ledger.TickStatus) bool {
-		return t.Status == ledger.StatusPaused || t.Waiting || t.WaitsForRun ||
-			t.DroppedBy != "" || t.IsUntried()
+		byOperator := t.Status == ledger.StatusPaused || t.DroppedBy != ""
+		isPending := t.Waiting || t.WaitsForRun || t.IsUntried()
+		return byOperator || isPending
 	}
 	if !slices.ContainsFunc(ticks, func(t ledger.TickStatus) bool { return t.Rerun || ignored(t) }) {
 		return ticks

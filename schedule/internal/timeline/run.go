@@ -8,8 +8,8 @@ import (
 
 // HasEnded reports whether the result of a tick's run is recorded, including its duration.
 func HasEnded(t ledger.TickStatus) bool {
-	return t.Status == ledger.StatusDone || t.Status == ledger.StatusFailed ||
-		t.Status == ledger.StatusTaken && !t.Began.IsZero()
+	endedWithoutOutcome := t.Status == ledger.StatusTaken && !t.Began.IsZero()
+	return t.Status == ledger.StatusDone || t.Status == ledger.StatusFailed || endedWithoutOutcome
 }
 
 // HasNoResult reports whether a replica took a tick without a run lock and has recorded no result.
