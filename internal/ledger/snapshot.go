@@ -157,6 +157,14 @@ func (r Snapshot) mayBeOpenOnMajority(at int64) bool {
 // RunLockHolder reports whether the job's run lock may be held, and by which replica. replica is an
 // identity, or "" if the holder is unknown. A node whose dataset is younger than maxTTL may have
 // lost the lock's key, and counts as not read.
+//
+// There are two rules for who holds a run lock:
+//
+//   - To act or to wait, a replica needs a key that a majority may have, as here. Suppose that a
+//     deploy ends a run at 03:01:00, and the release misses one of three nodes. That key lasts until
+//     03:01:10, but any replica can take the lock at once.
+//   - To display a run, the history needs the key on only one node. Suppose that a live run has its
+//     lock on two of three nodes, and one of them is emptied. The run must still show as running.
 func (r Snapshot) RunLockHolder(maxTTL time.Duration) (replica string, busy bool) {
 	holders, unread := make(map[string]int), 0
 	for _, j := range r.nodes {
