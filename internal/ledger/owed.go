@@ -91,6 +91,7 @@ type account struct {
 	report  script.OwedReport // the newest
 	givenUp []script.GivenUp
 	now     int64
+	reached int64 // the checkpoint is known to have reached this time
 	settled int64 // ticks up to this time are not owed
 	pruned  int64 // up to this time, a tick may have been backfilled without a record left
 	stopped bool  // by a majority; see script.Job
@@ -141,7 +142,11 @@ func (a account) addTo(h *JobHistory, majority bool) {
 	if h.ExactlyOnce {
 		h.Pruned = nil // no such tick needs a rerun
 	}
-	a.settled = a.settledBy(h.Ticks)
+	a.settled = a.movedSinceReport(h.Ticks)
+	a.reached = max(a.settled, a.report.Done)
+	if a.report.AsOf > 0 {
+		a.settled = max(a.settled, a.report.First()-1)
+	}
 	countsOwed := h.ExactlyOnce && majority
 	if countsOwed {
 		h.addTicks(a.report.Times, a.settled)
@@ -163,12 +168,9 @@ func (a account) addTo(h *JobHistory, majority bool) {
 	}
 }
 
-// settledBy returns the time up to which no tick is owed. Commits that precede the report do not
-// count, because a backfill may have moved the checkpoint back since.
-func (a account) settledBy(ticks []TickStatus) (through int64) {
-	if a.report.AsOf > 0 {
-		through = a.report.First() - 1
-	}
+// movedSinceReport returns the time to which runs or a Skip have moved the checkpoint since the
+// report, or 0. Earlier commits do not count, because a backfill may have moved it back since.
+func (a account) movedSinceReport(ticks []TickStatus) (through int64) {
 	for _, t := range ticks {
 		ended := t.Began.Add(t.Took).UnixMilli()
 		if t.Status == StatusDone && t.hasCheckpoint && ended >= a.report.AsOf {
@@ -236,6 +238,9 @@ func (a account) markOwed(t *TickStatus) {
 	case at <= a.settled:
 		t.Passed = unfinished && t.Status != StatusRunning
 		t.Committed = t.Passed && (at == r.Done || strings.HasPrefix(t.Err, NotRepeated))
+		// The tick of 03:00 fails, and the job is then moved to 04:00. The report owes nothing before
+		// 04:00, although the checkpoint has not moved.
+		t.Removed = t.Passed && at > a.reached
 	case !t.hasCheckpoint && t.Began.UnixMilli() >= r.AsOf: // it ran without the option, in a deploy
 	case r.Names(at), unfinished:
 		t.Owed = true

@@ -20,11 +20,19 @@ func (t TickStatus) String() string {
 	case t.Owed && t.Status != StatusRunning:
 		return t.describeOwed()
 	case t.Passed:
-		return "no longer owed, because the checkpoint has passed it" + t.lastAttempt()
+		return "no longer owed, because " + t.WhyPassed() + t.lastAttempt()
 	case t.Status == StatusGivenUp:
 		return string(WordGivenUp) + " at " + t.GivenUp.UTC().Format(secondLayout) + t.lastAttempt()
 	}
 	return string(t.Word()) + t.details()
+}
+
+// WhyPassed returns a clause that says why a tick with Passed is no longer owed.
+func (t TickStatus) WhyPassed() string {
+	if t.Removed {
+		return "an edit of the job has removed it"
+	}
+	return "the checkpoint has passed it"
 }
 
 func (t TickStatus) describeOwed() string {

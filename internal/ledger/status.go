@@ -75,7 +75,8 @@ type TickStatus struct {
 
 	// For a job with a checkpoint.
 	Owed      bool      // the tick has not committed, and still runs
-	Passed    bool      // its run shows no commit, but the checkpoint has passed the tick
+	Passed    bool      // its run shows no commit, but the tick is no longer owed
+	Removed   bool      // Passed, by an edit of the job; the checkpoint is still before the tick
 	Committed bool      // Passed, and the checkpoint shows a commit in spite of the run's result
 	GivenUp   time.Time // when it got StatusGivenUp
 	IfDue     bool      // the time was requested, and is owed or given up only if it is a tick

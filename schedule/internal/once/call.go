@@ -155,6 +155,8 @@ func (j *Job) admit(p plan, c Checkpoint, r Run) (previous time.Time, err error)
 		previous = p.ended(c) // the time before WithStartAt belongs to no other job
 	}
 	switch oldest, allowed := p.oldest(c), p.allows(c, r.At, r.Manual); {
+	case !allowed && oldest.After(r.At) && r.At.After(c.Done):
+		err = errors.New("schedule: not run: an edit of the job has removed this tick")
 	case !allowed && oldest.After(r.At):
 		err = errors.New("schedule: not run: the job's checkpoint has passed this tick")
 	case !allowed:
