@@ -32,6 +32,7 @@ var releases = []version{
 	{"e44faf24", true, true}, {"33932abb", true, true}, {"07c15d84", true, true},
 	{"bb831fa5", true, true}, {"b3f5cf5a", true, true}, {"9052893b", true, true},
 	{"bb1e3b73", true, true}, {"6af36d14", true, true}, {"39a94999", true, true},
+	{"704119df", true, true},
 }
 
 // build builds the replica with the library and the go.mod of the release.
