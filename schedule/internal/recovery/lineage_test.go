@@ -36,3 +36,44 @@ func TestABriefScheduleWithASpreadPassesOnOnlyItsOwnPeriods(t *testing.T) {
 		})
 	}
 }
+
+// The edit at 02:00:05 adds a spread, and the database's clock is 35 s ahead. No node would vote
+// for a claim of 02:00:29 yet.
+func TestInheritedTickThatIsNotDueHoldsBackNoReport(t *testing.T) {
+	play(t, func(s *scene) {
+		r := s.at("00:30").replica(options{row: &Row{}})
+		s.at("02:00:05")
+		r = r.edit(options{bounds: plus29s, row: &Row{Since: at("02:00:40")}})
+		r.scan().want("missed 01:00:29")
+	})
+}
+
+// The tick of 01:00 waits for its catch-up run. Deploys then give the job a spread of 29 s.
+func TestWaitingTickRunsUnlessTheNewOffsetReplacesIt(t *testing.T) {
+	t.Parallel()
+	later := spec.Bounds{StartAt: at("05:00")}
+	for name, row := range map[string]struct {
+		deploys []options
+		want    string
+	}{
+		"the same calendar": {[]options{{}, {bounds: plus29s}}, "run 01:00:29"},
+		"another calendar":  {[]options{{when: halfHourly}, {bounds: plus29s}}, "run 01:00"},
+		"the new schedule lacks the period": {
+			[]options{{}, {bounds: spec.Bounds{Offset: plus29s.Offset, StartAt: later.StartAt}}},
+			"run 01:00"},
+		"the schedule in between lacks the period": {
+			[]options{{when: halfHourly}, {bounds: later}, {bounds: plus29s}}, "run 01:00"},
+	} {
+		playAs(t, name, func(s *scene) {
+			r := s.at("00:45").replica(row.deploys[0])
+			s.at("01:10")
+			r.listWaiting("01:00")
+			for _, o := range row.deploys[1:] {
+				time.Sleep(5 * time.Minute)
+				o.catchUp = catchUpOne
+				r = s.replica(o)
+			}
+			r.scan().want(row.want)
+		})
+	}
+}
