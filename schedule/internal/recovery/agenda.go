@@ -42,8 +42,13 @@ func (a *agenda) until(at time.Time) (jobs []*Job) {
 	return jobs
 }
 
+// mayBeDue reports whether the job may need a scan by the given time. A new Job always may, because
+// only its first pass sets the time of its first scan.
 func (j *Job) mayBeDue(at time.Time) bool {
-	return !j.AnnounceOnly && (!j.resumed || j.scanSoon.Load() || !j.state.nextScan.After(at))
+	if j.AnnounceOnly {
+		return false
+	}
+	return !j.resumed || j.scanSoon.Load() || !j.state.nextScan.After(at)
 }
 
 // Add lets Run scan an adopted job, in place of any earlier Job of the same name.
@@ -68,7 +73,8 @@ func (j *Job) scanInNextPass() {
 }
 
 // joinAgenda puts the job on the agenda, unless Add has not been called for it. A Scheduler lists a
-// new job just before that call. A Locker never makes it, because Pass has no agenda.
+// new job just before it calls Add. A review in between would put a memory without a current Job on
+// the agenda, and the next pass would panic. A Locker never calls Add, because Pass has no agenda.
 func (j *Job) joinAgenda() {
 	if j.current.Load() != nil {
 		j.Scanner.agenda.add(j.memory)

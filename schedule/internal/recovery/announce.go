@@ -20,9 +20,9 @@ import (
 // schedule differs. While replicas disagree, the stored schedule alternates and its time restarts,
 // so it never covers a time at which no replica had that schedule.
 //
-// A write on every refresh would grow the append-only file of an idle service. Remove leaves the
-// schedule, because one replica cannot know that the others remove the job too. If replicas
-// disagree and then all stop within a minute, that outage can go unreported.
+// A refresh does not always write, because that would grow the append-only file of an idle service.
+// Remove leaves the stored schedule, because one replica cannot know that the others remove the job
+// too. If replicas disagree and then all stop within a minute, that outage can go unreported.
 
 const (
 	// minRefreshInterval is the shortest time between two refreshes. The longest is twice that.
@@ -103,12 +103,17 @@ func announceAll(ctx context.Context, jobs []*Job, mode announceMode) {
 // Announce sends the job's schedule to the nodes. It does not block.
 func (j *Job) Announce() { j.announce(writeAlways) }
 
-// announce is like Announce. sent is that of JobStore.Announce, or nil if nothing is sent: the job
-// is removed, or its watchers refresh it.
+// announce is like Announce. It returns the channel of JobStore.Announce, or nil if it sends
+// nothing.
 func (j *Job) announce(mode announceMode) (sent <-chan struct{}) {
 	refresh := mode == writeIfChanged
-	stopped := j.Row != nil && j.Row.Stopped.Load() && !refresh && j.current.Load() == j
-	if j.Host.Removed() && !stopped || j.isFinishedRow() || refresh && !j.rank.Watches() {
+	// A round of refreshes can still list a row that was deleted at 00:40, after another replica has
+	// announced its return at 00:45. So only a full announcement says that a row has stopped.
+	stopped := !refresh && j.isStoppedRow()
+	switch {
+	case j.Host.Removed() && !stopped, j.isFinishedRow():
+		return nil
+	case refresh && !j.rank.Watches(): // the watchers refresh it
 		return nil
 	}
 	w := quorum.Announcement{Refresh: refresh, OnConflict: j.announced.noteConflict, OnWatch: j.Watch,
@@ -116,7 +121,9 @@ func (j *Job) announce(mode announceMode) (sent <-chan struct{}) {
 	if j.Row != nil {
 		w.Announcer.CountsAfter = j.Row.Since.UnixMilli() - 1
 		w.Announcer.Stopped = stopped
-		if !j.Row.Edited { // no replica may have been up when the row stopped
+		// A row may have been deleted while no replica was up to announce that. The nodes then learn
+		// of the absence here, so that the new schedule inherits no tick from the gap.
+		if !j.Row.Edited {
 			w.Announcer.Absent = j.Row.Unseen.UnixMilli()
 		}
 	}
@@ -124,4 +131,11 @@ func (j *Job) announce(mode announceMode) (sent <-chan struct{}) {
 		w.Started = j.Scanner.startMs
 	}
 	return j.Ticks.Recorder.Announce(w)
+}
+
+// isStoppedRow reports whether the job's row is deleted or invalid, and has not returned on this
+// replica. Suppose that the row returns at 00:45, while its stop is still queued. If the stop were
+// sent, an edit at 01:10 would not inherit the missed tick of 01:00.
+func (j *Job) isStoppedRow() bool {
+	return j.Row != nil && j.Row.Stopped.Load() && j.current.Load() == j
 }

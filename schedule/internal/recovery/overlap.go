@@ -13,6 +13,7 @@ import (
 
 // A run under OverlapAllow holds no lock, so nothing shows that its replica has died. It counts as
 // lost once it must have ended: after Cancel, or after the longest time that its timeout allows.
+// With a timeout of 20 minutes, a run of 01:00 without a result is overdue shortly after 01:20.
 
 // closeOverdueRuns closes such runs as lost, and reports them. It returns when the next run will be
 // overdue, or the zero time.
@@ -22,7 +23,7 @@ func (j *Job) closeOverdueRuns(ctx context.Context, r ledger.Snapshot, now time.
 		return next
 	}
 	retry := now.Add(minRescanInterval)
-	if !j.confirmed() || !j.Host.BeginClaim() {
+	if !j.confirmed() || !j.Host.BeginClaim() { // the row may be deleted, or the replica shuts down
 		return retry
 	}
 	defer j.Host.EndClaim()
@@ -33,7 +34,7 @@ func (j *Job) closeOverdueRuns(ctx context.Context, r ledger.Snapshot, now time.
 	defer late.Release()
 	r, err := late.ReadJob(ctx)
 	overdue, next = j.overdueRuns(r, now)
-	if err != nil || len(overdue) == 0 {
+	if err != nil || len(overdue) == 0 { // a result or a report may have come before the claim
 		return retry
 	}
 	if !late.CloseLost(context.WithoutCancel(ctx), claimTicks(overdue)) {
@@ -53,15 +54,16 @@ func (j *Job) overdueRuns(r ledger.Snapshot, now time.Time) (overdue []pastTick,
 			began := clock.Later(run.At, time.UnixMicro(int64(run.Token)))
 			end = began.Add(j.MaxRunTime + j.access.MaxTTL)
 		}
+		// seen is when the run's replica must have polled the cancel record.
 		seen := time.UnixMilli(cancel.Expires).Add(control.PollInterval - quorum.ControlRetention)
 		if cancel.Cancels(run.Token) && (end.IsZero() || seen.Before(end)) {
 			end = seen
 		}
 		switch due := end.Add(lostDelay); {
-		case end.IsZero():
+		case end.IsZero(): // without a timeout or Cancel, the run may last for ever
 		case !now.Before(due):
 			overdue = append(overdue, pastTick{Tick: j.Ticks.UnscheduledTick(run.At, j.recordTTL(now))})
-		case next.IsZero() || due.Before(next):
+		case next.IsZero() || due.Before(next): // a catch-up of 01:00 can begin after the run of 02:00
 			next = due
 		}
 	}

@@ -2,17 +2,25 @@ package recovery
 
 import (
 	"slices"
+	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 )
 
-// periodRecords says whether the period of a tick without a run was handled with another offset. It
-// returns LateClosed if so, LateUndecided or LateForgotten if that is possible, and otherwise own.
+// WithSpread delays each tick by an offset. The tick's period is its time without that offset. A
+// period must run only once, even if the offset changes. In the examples here, a job gets an offset
+// of 29 s. A scan finds no run of 01:00:29, and must check whether the period has run at 01:00.
 // claim.lua makes the same check for on-time claims.
 //
-// A period still runs with two offsets if its first run has left the history, or if the answering
-// nodes have lost both its record and the old offset. It is reported as lost if a new offset has
-// just moved it from before a restart, and the nodes have no run of it.
+// There are two limits:
+//
+//   - A period can run twice if its first run has left the history. It also can if the answering
+//     nodes have lost both its record and the old offset.
+//   - If the nodes restart at 01:00:10 and have no run of 01:00, the period is reported as lost.
+
+// periodRecords returns the verdict on a tick's period, given the verdict own on the tick itself.
+// It returns LateClosed if the period was handled with another offset, and LateUndecided or
+// LateForgotten if that is possible. Otherwise it returns own.
 func (v *view) periodRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerdict {
 	offset := v.job.Spec.Bounds.Offset
 	if t.removed {
@@ -25,11 +33,16 @@ func (v *view) periodRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerd
 		reads := v.Tick(then, v.voters)
 		switch verdict := ledger.DecideLate(reads, v.job.Claimer.IsAbandoned); {
 		case verdict == ledger.LateMissed:
+			// The commit of 01:00 has reached only a minority, so the period has not run.
 		case verdict == ledger.LateUndecided:
-			own = verdict
+			own = verdict // a silent node may complete that commit
 		case verdict != ledger.LateForgotten, slices.ContainsFunc(reads, hasRecord):
-			return ledger.LateClosed // an interrupted run is recovered under its own time
-		case own == ledger.LateMissed: // only an unfinished report or attempt is left
+			// 01:00 was handled, or one node has kept its record through a loss of data. If its run
+			// was interrupted, the scans recover it as 01:00.
+			return ledger.LateClosed
+		case own == ledger.LateMissed:
+			// The nodes have lost the records of 01:00, and only an unfinished report or attempt is
+			// left. The period may have run, so it is reported and not caught up.
 			own = verdict
 		}
 	}
@@ -50,34 +63,51 @@ func (v *view) describedRecords(t pastTick, own ledger.LateVerdict) ledger.LateV
 		if then.Equal(t.At) {
 			continue
 		}
-		if !then.After(v.PrunedUpTo()) && v.lineage.formerTime(t.At).Equal(then) {
+		// A tick that has left the history counts as closed. But if the former schedule had ended at
+		// 00:59:30, then 01:00 was never due, and 01:00:29 must still run.
+		isPruned := !then.After(v.PrunedUpTo())
+		if isPruned && v.lineage.formerTime(t.At).Equal(then) {
 			return ledger.LateClosed
 		}
 		reads := v.Tick(then.UnixMilli(), v.voters)
 		verdict := ledger.DecideLate(reads, v.job.Claimer.IsAbandoned)
 		recorded := slices.ContainsFunc(reads, func(r ledger.LateRead) bool {
-			offset := ledger.OffsetOf(r.Owner)
-			return r.Owner != "" && offset.Delay == other.Offset ||
-				(r.Owner != "" || r.Ended) && !offset.Known && !v.job.Spec.Has(then)
+			return v.showsPeriod(r, then, other.Offset)
 		})
 		if !recorded {
-			if own != ledger.LateMissed || !then.After(v.PrunedUpTo()) ||
-				!mayHaveRunEarlier(f, other, t.At) {
+			// No node can ever decide a pruned time, so that would leave the tick open for good.
+			if own != ledger.LateMissed || isPruned || !mayHaveRunEarlier(f, other, t.At) {
 				continue
 			}
-			if verdict == ledger.LateForgotten || verdict == ledger.LateUndecided ||
-				!v.job.Spec.Has(then) {
+			// A node that has restarted at 01:00:10 knows 01:00:29, but may have lost a run of 01:00.
+			// A large offset can make the former time a present tick too. A run at that time is then
+			// of another period, and only doubt about the time carries over.
+			inDoubt := verdict == ledger.LateForgotten || verdict == ledger.LateUndecided
+			if inDoubt || !v.job.Spec.Has(then) {
 				own = verdict
 			}
 			continue
 		}
-		switch verdict {
+		switch verdict { // as in periodRecords
 		case ledger.LateMissed:
 		case ledger.LateUndecided:
 			own = verdict
-		default: // an interrupted run is recovered under its own time
+		default:
 			return ledger.LateClosed
 		}
 	}
 	return own
+}
+
+// showsPeriod reports whether a node's data for a former time belongs to the schedule with the
+// given offset. A record of 01:00 with an offset of 60 s is of the period 00:59, and so does not.
+func (v *view) showsPeriod(r ledger.LateRead, then time.Time, formerOffset time.Duration) bool {
+	offset := ledger.OffsetOf(r.Owner)
+	if r.Owner != "" && offset.Delay == formerOffset {
+		return true
+	}
+	// The offset is unknown if an earlier version wrote the record, or if the node has only the
+	// result. The run then counts, unless it can be that of a present tick.
+	wasHandled := r.Owner != "" || r.Ended
+	return wasHandled && !offset.Known && !v.job.Spec.Has(then)
 }

@@ -67,22 +67,26 @@ func (j *Job) adoptRow(old *Job) {
 	row := j.Row
 	added := j.Scanner.config.Clock.At(j.Added)
 	row.appeared = !row.Edited && (row.WasInvalid || !row.Unseen.IsZero())
-	if (row.Edited || row.WasInvalid) && old != nil && old.Row != nil {
+	isSameRow := row.Edited || row.WasInvalid
+	if isSameRow && old != nil && old.Row != nil {
 		j.adoptFormer(old, added)
 	}
 	if row.Unseen.IsZero() {
 		return
 	}
-	// No replica may have known these ticks, so they are reported even if the nodes lose all data.
+	// Suppose that a reminder for 09:00 is inserted at 08:59:58, and loaded at 09:00:05. Perhaps no
+	// replica knew its tick. So this one reports the tick even if the nodes lose all their data.
 	for _, at := range j.Spec.DueTimes(row.Unseen.Add(-maxSinceLead), added).All {
-		if !at.After(added) && !at.Before(row.Since) && (old == nil || !old.Spec.Has(at)) {
+		wasDue := !at.After(added) && !at.Before(row.Since)
+		if wasDue && (old == nil || !old.Spec.Has(at)) {
 			j.local.addUnresolved(at)
 		}
 	}
 }
 
-// adoptFormer adds the schedule of the row's previous Job to its former ones. After a time as an
-// invalid row, it inherits no ticks, but still reports those that it had missed before.
+// adoptFormer adds the schedule of the row's previous Job to its former ones. If the row was
+// invalid in between, the new Job inherits no ticks. It still reports those that the previous Job
+// missed.
 func (j *Job) adoptFormer(old *Job, added time.Time) {
 	firstAdded := j.Scanner.config.Clock.At(cmp.Or(old.firstAdded, old.Added))
 	since := clock.Later(firstAdded, old.Row.Since.Add(-time.Millisecond))
@@ -115,8 +119,9 @@ func withNewest[T any](f T, older []T) []T {
 	return append([]T{f}, older[:min(len(older), script.MaxFormer-1)]...)
 }
 
-// confirmed reports whether the job is known to be current. If not, it asks the source, whose
-// answer causes a scan. While the source fails, the job's open ticks cause the scans.
+// confirmed reports whether the job is known to be current. If not, it asks the source without
+// blocking, and the answer causes a scan. Repeated failures cause none, or the replica would ask a
+// failing source in a loop. The job's open ticks then bring the next scan.
 func (j *Job) confirmed() bool {
 	row := j.Row
 	if row == nil {
@@ -124,6 +129,8 @@ func (j *Job) confirmed() bool {
 	}
 	row.mu.Lock()
 	defer row.mu.Unlock()
+	// The source need not be asked about a removed job. An answer removes a changed row before it
+	// extends validUntil, so a valid answer counts only if the job is still there.
 	if j.Host.Removed() || time.Now().Before(row.validUntil) {
 		return !j.Host.Removed()
 	}
@@ -150,8 +157,9 @@ func (j *Job) confirmed() bool {
 	return false
 }
 
-// rowStart returns the time after which the ticks of a row count. known is that time for a job of
-// Add: since when the nodes or this replica have had the schedule.
+// rowStart returns the time after which the ticks of a row count. known is since when the nodes or
+// this replica have had the schedule. If a row has a Since of 00:30 and is first loaded at 03:10,
+// its ticks count from 00:30.
 //
 // Since reaches back only to the first use of a source, or the first deploy would repeat the
 // previous scheduler's work. A tick goes unreported in these cases:
@@ -172,15 +180,18 @@ func (j *Job) rowStart(history func() ledger.JobHistory, known time.Time) time.T
 	if j.policy.oneTime && owed.Before(known) {
 		return owed
 	}
-	// A tick after Since belongs to another schedule if it ran before this schedule was known, or is
-	// not in it. So the times have changed although Since has not, as when a deploy adds a spread.
-	// A fencing token is no evidence, because it follows the clock of its replica's machine.
+	// The times can change although Since does not, as when a deploy adds a spread. The ticks after
+	// Since were then not those of this schedule, and reaching back would repeat their work.
 	ofOtherSchedule := func(t ledger.TickStatus) bool {
-		if t.Manual || t.Rerun || t.Token == 0 || !t.At.After(since) || t.At.After(known) {
+		// An operator can ask for a run at any time, and a tick without a token was not committed.
+		wasScheduled := !t.Manual && !t.Rerun && t.Token != 0
+		if !wasScheduled || !t.At.After(since) || t.At.After(known) {
 			return false
 		}
+		// A fencing token cannot date the run, because it follows the clock of its replica's machine.
 		ended := t.Status == ledger.StatusDone || t.Status == ledger.StatusFailed
-		return ended && t.Began.Add(time.Second).Before(known) || !j.Spec.Has(t.At)
+		ranBeforeKnown := ended && t.Began.Add(time.Second).Before(known)
+		return ranBeforeKnown || !j.Spec.Has(t.At)
 	}
 	if !j.Row.Since.IsZero() && owed.Before(known) &&
 		!slices.ContainsFunc(history().Ticks, ofOtherSchedule) {
@@ -190,11 +201,12 @@ func (j *Job) rowStart(history func() ledger.JobHistory, known time.Time) time.T
 	return clock.Later(known, since)
 }
 
-// RowOwes reports whether a tick from before this replica had the row counts, and neither it nor a
-// later tick has been committed. It blocks while it reads the nodes.
+// RowOwes reports whether this replica should claim a tick from before it had the row, such as
+// 01:00 at a start at 01:00:05. The tick must count, and neither it nor a later tick may be
+// committed. A manual run replaces no tick. RowOwes blocks while it reads the nodes.
 func (j *Job) RowOwes(ctx context.Context, at time.Time) bool {
 	r, _ := j.access.Engine.Jobs().ReadJob(ctx, j.name)
-	if !r.Answered() {
+	if !r.Answered() { // an empty history would make every tick look open
 		return false
 	}
 	known := j.Scanner.config.Clock.At(j.Added)
@@ -202,10 +214,11 @@ func (j *Job) RowOwes(ctx context.Context, at time.Time) bool {
 		known = clock.Earlier(known, stored)
 	}
 	history := sync.OnceValue(r.History)
-	return (at.After(j.rowStart(history, known)) || !j.newLineage(r).formerTime(at).IsZero()) &&
-		!slices.ContainsFunc(history().Ticks, func(t ledger.TickStatus) bool {
-			return !t.Manual && t.Token != 0 && t.Status != ledger.StatusOpen && !t.At.Before(at)
-		})
+	counts := at.After(j.rowStart(history, known)) || !j.newLineage(r).formerTime(at).IsZero()
+	return counts && !slices.ContainsFunc(history().Ticks, func(t ledger.TickStatus) bool {
+		isCommitted := t.Token != 0 && t.Status != ledger.StatusOpen
+		return isCommitted && !t.Manual && !t.At.Before(at)
+	})
 }
 
 // isFinishedRow reports whether the job is a row that had ended long before this replica got it. A

@@ -9,7 +9,7 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// restartCheckInterval is the time between two looks for a restarted node. They send nothing.
+// restartCheckInterval is the time between two checks for a restarted node. A check sends nothing.
 const restartCheckInterval = 5 * time.Second
 
 // rowRefreshCost limits the refreshes of rows to 200 a second on average.
@@ -44,8 +44,9 @@ func (a *RowAnnouncer) update(change func()) {
 	}
 }
 
-// Run announces until ctx ends. Each load continues a round through all rows, for as many as the
-// time since the previous load allows. So the cost of a load does not grow with the rows.
+// Run announces until ctx ends. It goes through all rows in rounds. After each load it refreshes
+// the next rows, 200 for each second since the previous load. So the cost of a load does not grow
+// with the table.
 //
 // If a node may have lost its data, Run calls loadSoon, and refreshes all rows after that load.
 func (a *RowAnnouncer) Run(
@@ -95,7 +96,8 @@ type rowRound struct {
 	renewed   time.Time // when the last round of full announcements began
 }
 
-// next returns the jobs to announce now. It begins a new round if one is due.
+// next returns the jobs to announce now. It begins a new round if one is due, and the last has
+// ended. A round through 20,000 rows takes 100 s, so starting anew would never reach the last rows.
 func (r *rowRound) next(now time.Time, rows func() []*Job) ([]*Job, announceMode) {
 	if len(r.remaining) == 0 && now.Sub(r.began) >= minRefreshInterval+rand.N(minRefreshInterval) {
 		r.remaining = rows()

@@ -39,6 +39,8 @@ func (s *Scanner) skim(ctx context.Context, due []*Job) (rest []*Job) {
 	var ticks []quorum.TickID
 	for _, j := range due {
 		from := j.state.skim.from
+		// While a node is joining, run results are copied to the nodes that lack them. Only a scan
+		// does that.
 		if !j.state.skim.allowed || j.rank.Watches() || engine.Joining() != 0 {
 			rest = append(rest, j)
 			continue
@@ -75,7 +77,9 @@ func (k skim) finish(seen []roster.Sighting, now time.Time) bool {
 	closed, wait := len(seen), maxIdleInterval // closed counts the ticks before a running one
 	for i, s := range seen {
 		switch {
-		case closed < i && s.State != script.StateSkip: // the run lock may be this tick's
+		case closed < i && s.State != script.StateSkip:
+			// The run of 01:00 seems to hold the run lock, but 02:00 was not skipped. The lock may be
+			// that of 02:00, on the same replica. A skipped tick causes no such doubt, and needs no scan.
 			return false
 		case s.State == script.StateOnce && s.LockTTL > 0:
 			closed = i
@@ -89,7 +93,7 @@ func (k skim) finish(seen []roster.Sighting, now time.Time) bool {
 		state.succeeded = seen[closed-1].Outcome == script.OutcomeOK
 		if state.scanned {
 			j.advance(k.expired[:closed], nil)
-		} else { // earlier ticks may still be open
+		} else { // the ticks from before this replica had the job may still be open
 			j.state.skimmed.extend(k.expired[0].At)
 			j.state.skimmed.extend(state.from)
 		}
@@ -97,7 +101,9 @@ func (k skim) finish(seen []roster.Sighting, now time.Time) bool {
 	switch {
 	case !k.nextExpiry.IsZero():
 		wait = min(wait, max(k.nextExpiry.Sub(now), minScanInterval)+j.watchJitter())
-	case closed == len(seen) && !state.succeeded: // only a scan knows when the job may retire
+	case closed == len(seen) && !state.succeeded:
+		// The job's last tick is closed. Only a scan knows whether it failed, and so when the job may
+		// retire. While that tick is running, the skims go on.
 		return false
 	case closed == len(seen):
 		j.retireIfFinished(ledger.Snapshot{}, now)
@@ -111,11 +117,15 @@ func (k skim) finish(seen []roster.Sighting, now time.Time) bool {
 
 // isClosed reports whether a scan would find nothing to do about a tick; see ledger.DecideLate.
 func (j *Job) isClosed(s roster.Sighting) bool {
-	if s.Outcome != "" {
+	if s.Outcome != "" { // a further attempt can be interrupted too, and a report can be unfinished
 		return s.Outcome != script.OutcomeTry && s.Outcome != script.OutcomeLost
 	}
+	// A run under OverlapAllow promises no result, but a scan reports it once its timeout has passed.
+	// A job without a history stores no results, so none of its runs is ever overdue.
 	mayBeOverdue := s.State == script.StateRun && j.MaxRunTime > 0 &&
 		j.Ticks.Recorder.KeepsResults()
-	return s.Owner != "" && !script.PromisesResult(s.State) && !mayBeOverdue &&
-		!j.Claimer.IsAbandoned(s.Owner)
+	awaitsResult := script.PromisesResult(s.State) || mayBeOverdue
+	// If the replies to this replica's commit were lost, the tick has a record but has not run. No
+	// other replica can know that.
+	return s.Owner != "" && !awaitsResult && !j.Claimer.IsAbandoned(s.Owner)
 }

@@ -37,8 +37,9 @@ func (w *waitedTicks) has(id int64) bool {
 	return slices.Contains(w.ids, id)
 }
 
-// mayWait reports whether a scan must check t even within its Grace. The nodes may have found t due
-// before this replica's clock does.
+// mayWait reports whether a scan must check t even within its Grace, so that t starts as soon as
+// the run ends. If the claim of 01:00 has met a run, the tick is due even while this replica's
+// clock still shows 00:59:59.
 func (j *Job) mayWait(t pastTick, now time.Time) bool {
 	return j.policy.waitForRun && (!t.At.After(now) || j.waited.has(t.ID()))
 }
@@ -50,28 +51,43 @@ func (j *Job) mayWait(t pastTick, now time.Time) bool {
 //     replica, and a long run can drop out of it.
 //   - The history shows the run. No replica may have claimed the tick, as during a shutdown.
 func (j *Job) metRun(r ledger.Snapshot, history func() ledger.JobHistory, t pastTick) bool {
-	inProgress := func(run ledger.TickStatus) bool {
-		return run.At.UnixMilli() != t.ID() && clock.Later(run.At, run.Began).Before(t.cutoff) &&
-			(run.Status == ledger.StatusRunning || run.Began.Add(run.Took).After(t.At) && run.Took > 0)
+	if !j.policy.waitForRun {
+		return false
 	}
-	return j.policy.waitForRun && (j.waited.has(t.ID()) || isListed(r.WaitingForRun(), t) ||
-		slices.ContainsFunc(history().Ticks, inProgress))
+	return j.waited.has(t.ID()) || isListed(r.WaitingForRun(), t) ||
+		slices.ContainsFunc(history().Ticks, t.wasDueDuring)
+}
+
+// wasDueDuring reports whether a run of another tick was in progress while t could start on time.
+// Nothing shows how long a lost run has lasted. So one that began at 02:00:10 does not turn a
+// missed 02:00 into a waiting tick.
+func (t pastTick) wasDueDuring(run ledger.TickStatus) bool {
+	beganInTime := clock.Later(run.At, run.Began).Before(t.cutoff)
+	if run.At.UnixMilli() == t.ID() || !beganInTime {
+		return false
+	}
+	endedAfterTick := run.Took > 0 && run.Began.Add(run.Took).After(t.At)
+	return run.Status == ledger.StatusRunning || endedAfterTick
 }
 
 func isListed(list []time.Time, t pastTick) bool {
 	return slices.ContainsFunc(list, t.At.Truncate(time.Millisecond).Equal)
 }
 
-// isReplaced reports whether a tick after t is due or has a record. It reads the clock again,
-// because the scan may have stalled.
+// isReplaced reports whether the waiting tick t is to be skipped, because a later tick is due or
+// has a record. It reads the clock again, because the scan may have stalled.
 func (j *Job) isReplaced(history ledger.JobHistory, t pastTick) bool {
 	if j.Row != nil && j.Spec.HasOneTick() { // a later record is that of the time before a move
 		return false
 	}
-	return !t.Next.IsZero() && !j.Scanner.config.Clock.Now().Before(t.Next) ||
-		slices.ContainsFunc(history.Ticks, func(other ledger.TickStatus) bool {
-			return other.At.UnixMilli() > t.ID() && other.Token != 0 && !other.Manual
-		})
+	if !t.Next.IsZero() && !j.Scanner.config.Clock.Now().Before(t.Next) {
+		return true
+	}
+	// During a deploy, a replica with another schedule can run 01:30 while 01:00 waits. A manual run
+	// replaces no tick. Nor does a tick without a token, whose commit has reached no majority.
+	return slices.ContainsFunc(history.Ticks, func(other ledger.TickStatus) bool {
+		return other.At.UnixMilli() > t.ID() && other.Token != 0 && !other.Manual
+	})
 }
 
 // mayHaveDelayed reports whether a tick may be waiting for the run of g, which has just ended.

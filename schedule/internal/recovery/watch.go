@@ -67,12 +67,15 @@ func (j *Job) watchJitter() time.Duration {
 // watchesStarts reports whether ticks are checked before their cutoff. That needs runs that start
 // at the scheduled time and promise a result.
 func (j *Job) watchesStarts() bool {
-	return j.policy.attempts > 1 ||
-		j.Ticks.Recorder.KeepsResults() && !j.policy.allowOverlap && !j.Unaligned
+	if j.policy.attempts > 1 {
+		return true
+	}
+	promisesResult := j.Ticks.Recorder.KeepsResults() && !j.policy.allowOverlap
+	return promisesResult && !j.Unaligned
 }
 
-// untilLockCheck returns the time until watchDelay has passed since a run lock was renewed, and the
-// lock has expired unless it was renewed again. ttl is the lock's remaining time.
+// untilLockCheck returns the time until the next look at a run lock that has ttl left. By then, the
+// lock has expired unless its holder is alive, and watchDelay has passed since its last renewal.
 func (j *Job) untilLockCheck(ttl time.Duration) time.Duration {
 	return ttl + max(j.watchDelay()-j.access.TTL, 0) + j.watchJitter()
 }
@@ -95,7 +98,8 @@ func (j *Job) nextTickCheck(
 		return time.Time{}
 	case !j.isFrequent(ticks):
 		return nextExpiry.Add(j.watchJitter())
-	case len(r.Unfinished(now)) > len(r.Unfinished(ticks[len(ticks)-1].At)): // it has started
+	case len(r.Unfinished(now)) > len(r.Unfinished(ticks[len(ticks)-1].At)):
+		// A frequent job is scanned only every few ticks, but this read shows a newer run in progress.
 		holder, _ := r.RunLockHolder(j.access.MaxTTL)
 		return clock.Later(nextExpiry, now.Add(j.untilLockCheck(r.RunLockTTL(holder))))
 	}
