@@ -146,13 +146,26 @@ func TestMayBeRunningWithoutARunLock(t *testing.T) {
 	}
 }
 
-// An earlier release ran the tick of 08:00 in spite of the pause, and reported a later one.
-func TestMissedTickDoesNotHideTheReplicaThatIgnoresAPause(t *testing.T) {
+// Replica A has a release that ignores pauses, and ran the tick of 08:00.
+func TestPauseIgnoredBy(t *testing.T) {
 	t.Parallel()
-	n := intact.with(committed("08:00", byOldRelease).ended(script.OutcomeOK),
-		committed("08:30", "ql1:B/x").inState(script.StateMiss))
-	n.stored.Pause = script.Control{Version: int64(tokenAt("07:30")), Since: msAt("07:30")}
-	if got := historyOf(thrice(n)).PauseIgnoredBy(); got != "A" {
-		t.Errorf("got %q, want A", got)
+	oldRun := committed("08:00", byOldRelease).ended(script.OutcomeOK)
+	newRun := committed("08:02", byB).ended(script.OutcomeOK)
+	oldReport := committed("08:30", "ql1:B/x").inState(script.StateMiss)
+	for _, c := range []struct {
+		name, pausedAt string
+		ticks          []storedTick
+		want           string
+	}{
+		{"that tick is the newest", "08:50", []storedTick{oldRun}, "A"},
+		{"that tick was just before the pause", "08:05", []storedTick{oldRun, newRun}, "A"},
+		{"that tick was long before the pause", "08:50", []storedTick{oldRun, newRun}, ""},
+		{"that release has reported a later tick", "07:30", []storedTick{oldRun, oldReport}, "A"},
+	} {
+		n := intact.with(c.ticks...)
+		n.stored.Pause = script.Control{Version: int64(tokenAt(c.pausedAt)), Since: msAt(c.pausedAt)}
+		if got := historyOf(thrice(n)).PauseIgnoredBy(); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
 	}
 }

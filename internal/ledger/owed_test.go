@@ -99,6 +99,10 @@ func TestWhatAJobWithACheckpointSaysOfATick(t *testing.T) {
 		{"it was given up, and the job has lost the option", thrice(intact.skipped()), givenUp},
 		{"it was given up while it ran",
 			thrice(healthy.skipped().with(attempted("08:00")).lockedAt("08:00", byA)), "running on A"},
+		{"it was given up, and a backfill may have run it before it was pruned",
+			thrice(healthy.skipped().pruned()),
+			"unknown: the history of the job does not go back to that time"},
+		{"it was given up, and a backfill has brought it back", thrice(owing.skipped()), owed},
 		{"it was given up, and the nodes have kept only its failure",
 			thrice(healthy.skipped().pruned().with(failed)),
 			givenUp + "; attempt 1 failed on A: timeout"},
@@ -138,6 +142,19 @@ func TestWhatAJobOwes(t *testing.T) {
 		if got.Count() != c.want || got.Unattended != c.unattended {
 			t.Errorf("%s: got %s, unattended %v; want %s, %v",
 				c.name, got.Count(), got.Unattended, c.want, c.unattended)
+		}
+	}
+}
+
+// The run of 08:00 has failed. A replica then reports why the tick is still owed.
+func TestErrorOfARunIsShownOnlyIfItIsTheCause(t *testing.T) {
+	t.Parallel()
+	for cause, want := range map[string]string{OwedByRun: "timeout", OwedByDatabase: ""} {
+		report := reportAt("08:59", "08:00", 1, time.Hour)
+		report.Cause = cause
+		n := intact.exactlyOnce().reporting(report).with(attempted("08:00").failedWith("timeout"))
+		if got := historyOf(thrice(n)).Owed; got.Cause != cause || got.Err != want {
+			t.Errorf("got the cause %q and the error %q, want %q and %q", got.Cause, got.Err, cause, want)
 		}
 	}
 }

@@ -28,6 +28,8 @@ func TestHowManyPrunedTicksAreReported(t *testing.T) {
 		{"only a node that missed their reruns has counted them",
 			[]node{counted, intact.pruned(), intact.pruned()}, 0},
 		{"one node still has a tick, which was rerun", []node{counted, counted, rerun}, 2},
+		{"one node still has a success from that period", []node{counted, counted,
+			counted.with(committed("07:20", byA).ended(script.OutcomeOK))}, 3},
 		{"an operator has dropped them", thrice(droppedFrom("07:00")), 0},
 		{"an operator has dropped only the last", thrice(droppedFrom("08:00")), 3},
 	} {

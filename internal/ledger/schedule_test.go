@@ -106,3 +106,25 @@ func TestScheduleReplaced(t *testing.T) {
 		}
 	}
 }
+
+// One node has had the schedule since 07:00. The other two restarted empty at 08:30.
+func TestRestartDoesNotMakeAScheduleNew(t *testing.T) {
+	t.Parallel()
+	restarted := withDataSince(msAt("08:30"))
+	edited := restarted
+	edited.stored.Schedule.Description = "every hour"
+	for _, c := range []struct {
+		name   string
+		others node
+		want   time.Time
+	}{
+		{"they have no schedule yet", emptiedAt("08:30"), timeAt("07:00")},
+		{"they have got the schedule again", restarted, timeAt("07:00")},
+		{"they have got another schedule", edited, time.Time{}},
+	} {
+		r := NewSnapshot(jobsOf(withDataSince(msAt("07:00")), c.others, c.others))
+		if got := r.ScheduleSince("every day"); !got.Equal(c.want) {
+			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
+		}
+	}
+}

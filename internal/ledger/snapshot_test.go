@@ -133,6 +133,9 @@ func TestLacksResultAfterAMajorityLostItsData(t *testing.T) {
 		"a later tick is being rerun": {intact.with(rerun), tickAt, true},
 		"the node has only the result of such a rerun": {
 			intact.with(rerun.ended(script.OutcomeOK).withoutRecord()), tickAt, true},
+		"the node with data has pruned the tick": {intact.pruned(), tickAt, false},
+		"the next tick ran too soon to show that this one was handled": {
+			intact.with(committed("08:01", byA).ended(script.OutcomeOK)), tickAt, true},
 		"no node knew the job":                                {wiped, tickAt, false},
 		"the last node is empty, and has no restart time yet": {unadmitted, tickAt, false},
 	} {
