@@ -32,11 +32,12 @@ type unfinishedClaim struct {
 }
 
 // lockedTick picks the claim for which the run lock was taken. A replica can have several claims:
-// an earlier run may be lost, and a later tick is committed just before it is skipped.
+// its run of 07:00 was lost in a crash, that of 08:00 is running, and the tick of 09:00 is
+// committed just before it is skipped.
 //
 // Fencing tokens encode the time, and a replica takes the run lock right after its claim. The lock
-// therefore belongs to the last claim that precedes it. If no claim does, a fast clock has inflated
-// the claims' tokens, and the lock belongs to the first claim.
+// therefore belongs to the last claim that precedes it, that of 08:00. If no claim does, a fast
+// clock has inflated the claims' tokens, and the lock belongs to the first claim.
 func lockedTick(claims []unfinishedClaim) int64 {
 	var before, after unfinishedClaim
 	for _, c := range claims {
@@ -55,7 +56,11 @@ func (c unfinishedClaim) compare(other unfinishedClaim) int {
 }
 
 // unfinishedClaims returns the replica's claims that may hold the run lock with the given fencing
-// token. It excludes claims older than a finished run that held the run lock, on any replica.
+// token. A result or a closing state on any node rules a claim out.
+//
+// So does a later run that held the run lock and has finished, on any replica. If the run of 08:00
+// has ended, the claim of 07:00 cannot still have the lock. A skipped tick or a run under
+// OverlapAllow never had the lock, and shows nothing.
 func unfinishedClaims(jobs []*script.Job, replica string, lock uint64) (claims []unfinishedClaim) {
 	open, closed := make(map[int64]uint64), make(map[int64]uint64) // fencing tokens, by tick
 	var lastEnded uint64

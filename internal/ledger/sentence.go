@@ -53,7 +53,8 @@ func (t TickStatus) lastAttempt() string {
 		return ""
 	case t.Status == StatusDone:
 		return fmt.Sprintf("; it %s on %s before the checkpoint moved back", WordSucceeded, by)
-	case t.Err != "", t.Status == StatusFailed:
+	case t.Err != "", // a tick that was given up has lost the status of its attempt
+		t.Status == StatusFailed: // a job's error can have an empty text
 		return fmt.Sprintf("%s %s on %s: %s", attempt, WordFailed, by, safetext.Text(t.Err))
 	case t.Status == StatusLost:
 		return fmt.Sprintf("%s on %s was %s", attempt, by, WordLost)

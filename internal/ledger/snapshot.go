@@ -58,6 +58,9 @@ func (r Snapshot) Answered() bool {
 func (r Snapshot) PrunedUpTo() time.Time { return timeOf(r.majority(prunedUpTo)) }
 
 // prunedUpTo returns the latest time, in ms, for which a missing record on the node proves nothing.
+//
+// A reply with MaxTicks ticks may be cut off. If the last of them is that of 08:30, the node may
+// still store the tick of 08:00.
 func prunedUpTo(j *script.Job) int64 {
 	if len(j.Ticks) < MaxTicks {
 		return j.PrunedUpTo
@@ -98,6 +101,9 @@ func (r Snapshot) Tick(at int64, granted vote.Set) []LateRead {
 		if r.TrustRestored {
 			since = restoredSince(j)
 		}
+		// A node that has pruned up to 08:30 still keeps a run of 08:00 that has no result; see
+		// drop.lua. The node counts as having the data for that tick, so a long run that crashes
+		// can still be retried.
 		kept := prunedUpTo(j) < at || t.IsOpen()
 		reads[i] = LateRead{Forgot: since >= at && kept, Read: vote.Read{
 			Answered: true, Granted: granted.Has(i),
@@ -137,8 +143,11 @@ func (r Snapshot) Unfinished(until time.Time) (all []time.Time) {
 }
 
 // mayBeOpenOnMajority reports whether a majority has, or may have had, a record without a result of
-// the tick at a time, in ms. A commit often reaches a bare majority, so nodes count that did not
-// answer or have restarted since. If most have restarted, one stale record is no evidence.
+// the tick at a time, in ms.
+//
+// Suppose that a manual run is committed on two nodes, and that one of them is then silent or
+// restarts empty. That node must count, or no replica would report the run if it crashes. But if
+// most nodes have restarted, the one record is no evidence: its node may have missed the result.
 func (r Snapshot) mayBeOpenOnMajority(at int64) bool {
 	open := 0
 	restarted := 0
@@ -151,7 +160,8 @@ func (r Snapshot) mayBeOpenOnMajority(at int64) bool {
 			restarted++
 		}
 	}
-	return open >= majority || restarted < majority && open+restarted >= majority
+	mayHaveBeenOpen := restarted < majority && open+restarted >= majority
+	return open >= majority || mayHaveBeenOpen
 }
 
 // RunLockHolder reports whether the job's run lock may be held, and by which replica. replica is an
@@ -161,8 +171,8 @@ func (r Snapshot) mayBeOpenOnMajority(at int64) bool {
 // There are two rules for who holds a run lock:
 //
 //   - To act or to wait, a replica needs a key that a majority may have, as here. Suppose that a
-//     deploy ends a run at 03:01:00, and the release misses one of three nodes. That key lasts until
-//     03:01:10, but any replica can take the lock at once.
+//     deploy ends a run at 03:01:00, and the release misses one of three nodes. That key lasts
+//     until 03:01:10, but any replica can take the lock at once.
 //   - To display a run, the history needs the key on only one node. Suppose that a live run has its
 //     lock on two of three nodes, and one of them is emptied. The run must still show as running.
 func (r Snapshot) RunLockHolder(maxTTL time.Duration) (replica string, busy bool) {
@@ -203,6 +213,10 @@ func (r Snapshot) RunLockTTL(replica string) (ttl time.Duration) {
 
 // HasRecord reports whether any node shows that the replica committed or retried the tick scheduled
 // at the given time, in ms. A run that a rerun has replaced does not count.
+//
+// Suppose that replica A ran the tick, and that its rerun on B has crashed. A node that missed the
+// rerun still names A. A's run lock for a later tick would then seem to be the rerun's, and delay
+// the report.
 func (r Snapshot) HasRecord(at int64, replica string) bool {
 	return slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool {
 		owner := cmp.Or(ticks[at].LastAttempt().Owner, ticks[at].Record.Owner)
@@ -213,6 +227,9 @@ func (r Snapshot) HasRecord(at int64, replica string) bool {
 
 // HasRunAfter reports whether another tick was claimed after the last attempt of the given tick,
 // and has finished. If so, that attempt no longer holds the run lock, even if its replica does.
+//
+// Suppose that a replica crashes during the run of 08:00, and restarts with the same identity. Once
+// it has finished the run of 08:10, a lock with its name cannot be that of 08:00.
 func (r Snapshot) HasRunAfter(at int64) bool { return len(r.runsAfter(at)) > 0 }
 
 // runsAfter returns the runs that HasRunAfter checks for, once for each node that has them.
@@ -225,7 +242,8 @@ func (r Snapshot) runsAfter(at int64) (runs []script.RunResult) {
 	for _, j := range r.nodes {
 		for _, t := range ticksOf(j) {
 			status, known := statusByOutcome[t.Result.Outcome]
-			if known && status != StatusSkipped && t.Result.Fencing > attempt && !r.mayOverlap(t.At) {
+			hasRun := known && status != StatusSkipped
+			if hasRun && t.Result.Fencing > attempt && !r.mayOverlap(t.At) {
 				runs = append(runs, t.Result)
 			}
 		}
@@ -233,31 +251,38 @@ func (r Snapshot) runsAfter(at int64) (runs []script.RunResult) {
 	return runs
 }
 
-// mayOverlap reports whether the tick at a time, in ms, may have run without the run lock, as under
-// OverlapAllow. Its run then says nothing about earlier runs.
+// mayOverlap reports whether the tick at a time, in ms, may have run without the run lock. If a
+// deploy adds OverlapAllow, a new replica can finish the tick of 08:10 while that of 08:00 still
+// runs. The earlier run must not be reported as lost then.
 func (r Snapshot) mayOverlap(at int64) bool {
 	return slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool {
 		return ticks[at].Record.State == script.StateRun
 	})
 }
 
-// NewestFailed reports whether the newest tick on any node has failed, or was missed or lost.
-// Paused ticks do not count.
+// NewestFailed reports whether the newest tick on any node has failed, or was missed or lost. A
+// finished job then retires later. Paused ticks do not count, so a pause from 08:30 does not hide a
+// failure of 08:00.
 func (r Snapshot) NewestFailed() bool {
 	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
 		ticks := ticksOf(j)
 		for len(ticks) > 0 && isPaused(ticks[0]) {
 			ticks = ticks[1:]
 		}
-		return len(ticks) > 0 && (ticks[0].Record.State == script.StateMiss ||
-			ticks[0].Result.Outcome == script.OutcomeFail || ticks[0].Result.Outcome == script.OutcomeLost)
+		return len(ticks) > 0 && isUnsuccessful(ticks[0])
 	})
+}
+
+// isUnsuccessful reports whether a node records a tick as missed, failed or lost.
+func isUnsuccessful(t script.Tick) bool {
+	return t.Record.State == script.StateMiss ||
+		t.Result.Outcome == script.OutcomeFail || t.Result.Outcome == script.OutcomeLost
 }
 
 // isPaused reports whether a node records a tick as paused.
 func isPaused(t script.Tick) bool {
-	return t.Record.State == script.StatePause ||
-		t.Result.Outcome == script.OutcomeSkip && t.Result.Err == script.StatePause
+	byResult := t.Result.Outcome == script.OutcomeSkip && t.Result.Err == script.StatePause
+	return t.Record.State == script.StatePause || byResult // a node can have missed either write
 }
 
 // HasNewerReplica reports whether a replica with this job started after the given time, in ms. That
@@ -270,6 +295,10 @@ func (r Snapshot) HasNewerReplica(started int64) bool {
 
 // RunsLaterTick reports whether the replica has started a tick that is scheduled after the given
 // time, in ms, and has no result yet.
+//
+// Suppose that the nodes have lost the record of 08:00, and that a replica holds the run lock. If
+// it has also started the tick of 08:10, the lock is for that run. Another replica's tick says
+// nothing about the lock.
 func (r Snapshot) RunsLaterTick(at int64, replica string) bool {
 	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
 		return slices.ContainsFunc(ticksOf(j), func(t script.Tick) bool {
