@@ -27,16 +27,24 @@ var variableName = regexp.MustCompile(`^(\$[({]?[A-Za-z_]\w*[)}]?|%[A-Za-z_]\w*%
 var failedLogin = regexp.MustCompile(`^WRONGPASS|^ERR .*password`)
 
 // Explain adds the likely cause to a failed login, and to the failure of a configured address that
-// has never answered.
+// has never answered. To the failure of a group's primary, it adds which server that is.
 func (n *RedisNode) Explain(err error) error {
-	if errors.Is(err, errAdvised) || errors.As(err, new(*schemeError)) {
+	if err == nil || errors.Is(err, errAdvised) {
 		return err
 	}
 	if IsErrorReply(err) {
 		return n.explainLogin(err)
 	}
-	isSilent := isTimeout(err) || errors.Is(err, ErrNoAnswer)
-	if !n.HasPlainAddress() && isSilent {
+	if n.group != nil {
+		if explained := n.group.primary.explain(err); explained != nil {
+			return explained
+		}
+	}
+	if errors.As(err, new(*schemeError)) {
+		return err
+	}
+	silent := isSilent(err)
+	if !n.HasPlainAddress() && silent {
 		err = Mark(AsTimeout(err), ErrSentinelTimeout)
 	}
 	options := n.client.Options()
@@ -46,7 +54,7 @@ func (n *RedisNode) Explain(err error) error {
 	}
 	advice := n.schemeAdvice()
 	switch {
-	case isSilent:
+	case silent:
 		err = AsTimeout(err)
 		advice = "Check the address and firewalls. " + advice
 	case closedByPeer(err) && options.TLSConfig == nil:
@@ -56,6 +64,8 @@ func (n *RedisNode) Explain(err error) error {
 	}
 	return Mark(fmt.Errorf("%w; it has never answered. %s", err, advice), errAdvised)
 }
+
+func isSilent(err error) bool { return isTimeout(err) || errors.Is(err, ErrNoAnswer) }
 
 // schemeAdvice says how to switch TLS on, or off if the node uses it.
 func (n *RedisNode) schemeAdvice() string {

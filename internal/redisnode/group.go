@@ -16,6 +16,7 @@ import (
 type group struct {
 	sentinelUser, sentinelPassword string
 	disconnect                     context.CancelFunc // ends the dials and calls in flight
+	primary                        *primaryWatch
 }
 
 // sentinelSteps is how many timeouts of a sentinel fit into the connect timeout. go-redis asks a
@@ -32,9 +33,12 @@ func dialGroup(addr string, timeout, connectTimeout time.Duration) (*RedisNode, 
 	lifetime, disconnect := context.WithCancel(context.Background())
 	options := failoverOptions(parsed, timeout, connectTimeout)
 	dial := dialer(&redis.Options{DialTimeout: connectTimeout, TLSConfig: options.TLSConfig})
-	options.Dialer = boundedDialer(lifetime, maxElements, dialDuring(lifetime, dial))
-	node := WrapWithTimeouts(redis.NewFailoverClient(options), name, timeout, connectTimeout)
-	node.group = &group{options.SentinelUsername, options.SentinelPassword, disconnect}
+	primary := new(primaryWatch)
+	options.Dialer = boundedDialer(lifetime, maxElements, primary.watching(dialDuring(lifetime, dial)))
+	client := redis.NewFailoverClient(options)
+	client.AddHook(primary)
+	node := WrapWithTimeouts(client, name, timeout, connectTimeout)
+	node.group = &group{options.SentinelUsername, options.SentinelPassword, disconnect, primary}
 
 	// The client has copied the options for the servers, and reads those for the sentinels later.
 	options.MaxRetries = -1

@@ -205,6 +205,38 @@ func TestAnErrorNamesTheLoginOfAGroupThatFailed(t *testing.T) {
 	}
 }
 
+// The sentinels answer, so neither the address nor TLS is at fault.
+func TestAPrimaryThatIsDownIsNamed(t *testing.T) {
+	t.Parallel()
+	for name, stop := range map[string]func(*redisproc.Node) error{
+		"killed": (*redisproc.Node).Kill, "frozen": (*redisproc.Node).Freeze,
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSentinelSite(t, 1)
+			primary := s.startGroup("main", 0)[0]
+			var log logtest.Buffer
+			cfg := realclient.Config("", redlock.DefaultTTL, s.addr("main"))
+			cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+			realclient.Admitted(t, cfg)
+			realclient.Must(t, stop(primary))
+
+			named := "the sentinels last named " + primary.Addr() + " as the primary"
+			realclient.Eventually(t, "nodes names the primary", func() error {
+				r := call(t, cfg.Addrs, "nodes", "-timeout", "1s")
+				if !strings.Contains(r.out, named) || strings.Contains(r.out+r.errors, "rediss://") ||
+					!strings.Contains(r.errors, "if that server has stopped") {
+					return fmt.Errorf("got %+v, want %q, its remedy, and nothing about TLS", r, named)
+				}
+				return nil
+			})
+			realclient.Eventually(t, "the log names the primary", func() error {
+				return realclient.Equal(len(log.Lines(named)) > 0, true)
+			})
+			s.wantNoPassword(log.String())
+		})
+	}
+}
+
 // A machine that loses power takes its sentinel with it, and closes no connection.
 func TestAGroupIsReachedAlthoughItsSentinelFallsSilent(t *testing.T) {
 	s := newSentinelSite(t, 2)

@@ -1,0 +1,53 @@
+package redisnode
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+func TestOnlyAPrimaryThatTheSentinelsHaveJustNamedIsCalledDown(t *testing.T) {
+	t.Parallel()
+	const addr = "127.0.0.2:6379"
+	refused := &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+	handshake := handshakeError(context.DeadlineExceeded)
+	for _, c := range []struct {
+		name          string
+		dialErr       error
+		sentinelsFail bool // at the next dial
+		err, want     error
+		says          string
+	}{
+		{"stopped", refused, false, ErrTimeout, ErrPrimaryDown, "connection refused"},
+		{"frozen", nil, false, ErrTimeout, ErrPrimaryDown, "no answer in time"},
+		{"frozen with TLS", handshake, false, handshake, ErrPrimaryDown, "TLS handshake"},
+		{"sentinels gone too", refused, true, ErrTimeout, ErrSentinelTimeout, "no answer in time"},
+	} {
+		var watch primaryWatch
+		dial := watch.watching(func(context.Context, string, string) (net.Conn, error) {
+			return nil, c.dialErr
+		})
+		_, _ = watch.DialHook(func(ctx context.Context, network, _ string) (net.Conn, error) {
+			_, _ = dial(ctx, "tcp", "127.0.0.3:26379") // a sentinel
+			_, err := dial(ctx, network, addr)
+			return failedConn{err}, nil
+		})(t.Context(), "tcp", SentinelAddr)
+		if c.sentinelsFail {
+			_, _ = watch.DialHook(func(context.Context, string, string) (net.Conn, error) {
+				return nil, context.DeadlineExceeded
+			})(t.Context(), "tcp", SentinelAddr)
+		}
+		got := watch.explain(c.err)
+		if !errors.Is(got, c.want) {
+			t.Fatalf("%s: got %v, want it to match %q", c.name, got, c.want)
+		}
+		text := got.Error()
+		if !strings.Contains(text, addr) || !strings.Contains(text, c.says) ||
+			strings.Contains(text, "redis://") {
+			t.Errorf("%s: got %q, want %s, %q and no advice about TLS", c.name, text, addr, c.says)
+		}
+	}
+}
