@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/diagnosis"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -42,6 +44,13 @@ func (r *replica) nodes() (all nodes) {
 	return all
 }
 
+// briefCauses has the page's words for the causes of a quarantine.
+var briefCauses = map[redisnode.QuarantineCause]string{
+	redisnode.NewData:           "new or restarted",
+	redisnode.Failover:          "failed over",
+	redisnode.FailoverOrNewData: "failed over, new or restarted",
+}
+
 // notVotingReason explains why a node is not voting, in the same words as the errors of redlock.
 func (r *replica) notVotingReason(err error) string {
 	if err == nil {
@@ -51,7 +60,7 @@ func (r *replica) notVotingReason(err error) string {
 		return "joining"
 	}
 	if wait, ok := errors.AsType[*quorum.WaitError](err); ok && !wait.Stepped && wait.Larger == 0 {
-		return "new or restarted, ready in " + formatDuration(wait.Left)
+		return briefCauses[sealed.Open(wait).Cause] + ", ready in " + formatDuration(wait.Left)
 	}
 	return excerpt(diagnosis.Describe(err).Error())
 }

@@ -18,10 +18,10 @@ const (
 
 // KeyErr returns a *WaitError if the node has just refused this key because of its quarantine. A
 // vote request for the key need not be sent then. KeyErr takes no lock outside a quarantine.
-func (g *Guard) KeyErr(key string) error { return g.notingRunID(g.backoff.keyErr(key)) }
+func (g *Guard) KeyErr(key string) error { return g.withCause(g.backoff.keyErr(key)) }
 
 // BackoffErr returns the node's last refusal while any vote requests to it are suspended.
-func (g *Guard) BackoffErr() error { return g.backoff.anyErr() }
+func (g *Guard) BackoffErr() error { return g.withCause(g.backoff.anyErr()) }
 
 // UpdateBackoff suspends vote requests after a refusal. A nil refusal resumes them.
 func (g *Guard) UpdateBackoff(refusal error) { g.backoff.update(refusal) }

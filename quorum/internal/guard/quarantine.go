@@ -62,7 +62,10 @@ func (g *Guard) CheckVote(key string, reply script.Reply, sentAt time.Duration) 
 	if refused {
 		g.backoff.addQuarantined(key, QuarantineOf(reply), sentAt)
 	}
-	return g.notingRunID(err)
+	if err != nil {
+		g.forgetOldCause(reply)
+	}
+	return g.withCause(err)
 }
 
 // RecheckVote returns a *WaitError if a vote no longer counts, because a larger MaxTTL has become
@@ -85,11 +88,11 @@ func (e *env) quarantineErr(q Quarantine, refused bool) error {
 	return nil
 }
 
-// A WaitError says that a node does not vote yet, because it is in quarantine after a loss of data
-// or a clock step.
+// A WaitError says that a node does not vote yet, because it is in quarantine after a loss of data,
+// a failover or a clock step.
 type WaitError struct {
 	Left    time.Duration // until the node votes, by its clock, from the time of its reply
-	Stepped bool          // the node's clock was stepped; otherwise it is new, restarted or flushed
+	Stepped bool          // the node's clock was stepped; otherwise it has a new dataset
 
 	// Larger is the MaxTTL of another client, if that lengthens the quarantine. Own is then this
 	// client's MaxTTL, or 0 for a read-only client.
@@ -101,7 +104,8 @@ type WaitError struct {
 	sealedMark
 }
 
-// sealedMark lets package diagnosis recognize a WaitError. The alias keeps the field unexported.
+// sealedMark lets this module recognize a WaitError, and read its cause. The alias keeps the field
+// unexported.
 type sealedMark = sealed.Box[redisnode.Quarantined]
 
 const (
@@ -111,18 +115,7 @@ const (
 	seeManual = "See docs/redis.md#ending-a-quarantine"
 )
 
-// notingRunID adds to a *WaitError that the guard goes by the node's run ID, if it does. Behind a
-// proxy that ID can change without a restart.
-func (g *Guard) notingRunID(err error) error {
-	if wait, ok := err.(*WaitError); ok {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		wait.byRunID = g.limitation == warnRunID
-	}
-	return err
-}
-
-// newWaitError returns the error of a node that is new, restarted or flushed.
+// newWaitError returns the error of a node that has a new dataset.
 func (e *env) newWaitError(left time.Duration) *WaitError {
 	w := &WaitError{Left: max(left, 0)}
 	if largest := e.commands.LargestMaxTTL(); largest > e.settings.MaxTTL {
@@ -134,9 +127,6 @@ func (e *env) newWaitError(left time.Duration) *WaitError {
 	return w
 }
 
-// QuarantineReason explains why a new, restarted or flushed node does not vote for the time left.
-func (g *Group) QuarantineReason(left time.Duration) string { return g.newWaitError(left).reason() }
-
 func (e *WaitError) Error() string {
 	text := fmt.Sprintf("not ready for another %v: %s", e.Left.Round(time.Millisecond), e.reason())
 	if e.byRunID {
@@ -146,18 +136,18 @@ func (e *WaitError) Error() string {
 }
 
 func (e *WaitError) reason() string {
+	cause := sealed.Open(e).Cause.String()
 	switch {
 	case e.Stepped:
 		return "its clock was stepped"
 	case e.Larger == 0 && e.Left > longWait:
-		return "new, restarted or flushed, with a long MaxTTL; use WithMaxHold for long locks. " +
-			seeManual
+		return cause + ", with a long MaxTTL; use WithMaxHold for long locks. " + seeManual
 	case e.Larger == 0:
-		return "new, restarted or flushed"
+		return cause
 	case e.Own == 0: // a read-only client has no MaxTTL that could differ
-		return fmt.Sprintf("new, restarted or flushed (the quarantine lasts for the clients'"+
-			" largest MaxTTL, %v, and Redis replicas can add %v)", e.Larger, promotionDelay)
+		return fmt.Sprintf("%s (the quarantine lasts for the clients' largest MaxTTL, %v, and"+
+			" Redis replicas can add %v)", cause, e.Larger, promotionDelay)
 	}
-	return fmt.Sprintf("new, restarted or flushed, and a client has or had MaxTTL %v (yours: %v)."+
-		" Use the same MaxTTL everywhere. %s", e.Larger, e.Own, seeManual)
+	return fmt.Sprintf("%s, and a client has or had MaxTTL %v (yours: %v). Use the same MaxTTL"+
+		" everywhere. %s", cause, e.Larger, e.Own, seeManual)
 }
