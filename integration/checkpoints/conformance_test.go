@@ -67,6 +67,8 @@ var cases = []struct {
 	{"a job that ends its transaction fails", databases, testEndedTransaction},
 	{"a job can use savepoints", databases, testSavepoints},
 	{"a missing table is explained", databases, testMissingTable},
+	{"a job can select its tenant's schema", sessions, testTenantSchema},
+	{"a search_path on one connection is explained", []string{"PostgreSQL"}, testOneSearchPath},
 	{"replicas can create the table at once", databases, testConcurrentCreation},
 	{"a wrong dialect is explained", []string{"PostgreSQL", "MariaDB", "SQLite"}, testWrongDialect},
 	{"a table can have a schema or be a keyword", databases, testTableNames},

@@ -19,6 +19,9 @@ import (
 type Config struct {
 	// Table is "table" or "schema.table". The default is quorumlock_checkpoints. Services with
 	// different prefixes in Redis need different tables.
+	//
+	// Name the schema if a job selects another one, as with SET search_path. Unlike SET LOCAL, that
+	// stays on the connection, so later ticks would find no table, or one with other checkpoints.
 	Table string
 
 	// Isolation is the level of the jobs' transactions. The default is the database's. A tick

@@ -25,18 +25,24 @@ type syntax struct {
 	jobType    string
 	engine     string
 	onConflict string
+
+	// otherSchema continues the advice to create a table, for a job that selects another schema.
+	otherSchema string
 }
 
 var dialects = map[Dialect]syntax{
 	PostgreSQL: {
 		name: "PostgreSQL", probe: "SELECT pg_backend_pid()", quote: `"`,
 		jobType: "TEXT", onConflict: "ON CONFLICT (job) DO NOTHING",
+		otherSchema: ", unless a job sets search_path: then use SET LOCAL, and name the schema in" +
+			" Config.Table",
 	},
 	MySQL: {
 		name: "MySQL", probe: "SELECT connection_id()", quote: "`",
 		// MySQL's text types ignore case and trailing spaces.
 		jobType: fmt.Sprintf("VARBINARY(%d)", redlock.MaxNameLen),
 		engine:  " ENGINE=InnoDB", onConflict: "ON DUPLICATE KEY UPDATE job = job",
+		otherSchema: ", unless a job runs USE: then name the schema in Config.Table",
 	},
 	SQLite: {
 		name: "SQLite", probe: "SELECT sqlite_version()", quote: `"`,

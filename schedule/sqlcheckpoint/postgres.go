@@ -52,6 +52,9 @@ func (s postgresSession) move(ctx context.Context, m move) error {
 	return err
 }
 
+// undefinedTable is PostgreSQL's error code for a table that it does not find.
+const undefinedTable = "42P01"
+
 // hasSQLState reports whether a driver's error has one of PostgreSQL's error codes.
 func hasSQLState(err error, code string) bool {
 	var coded interface{ SQLState() string }

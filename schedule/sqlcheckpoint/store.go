@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"strings"
 
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -19,6 +20,9 @@ type Config struct {
 
 	// Table is "table" or "schema.table". The default is quorumlock_checkpoints. Services with
 	// different prefixes in Redis need different tables.
+	//
+	// Name the schema if a job selects another one, as with SET search_path. Unlike SET LOCAL, that
+	// stays on the connection, so later ticks would find no table, or one with other checkpoints.
 	Table string
 
 	// Isolation is the level of the jobs' transactions. The default is the database's. A tick
@@ -132,10 +136,21 @@ func (s *Store) explain(ctx context.Context, action string, err error) error {
 			return wrong
 		}
 	case !s.hasTable(ctx) && ctx.Err() == nil:
-		return fmt.Errorf("sqlcheckpoint: cannot read table %s; create it with Store.CreateTable or"+
-			" Store.Schema: %w", s.table, err)
+		return s.tableError(err)
+	case hasSQLState(err, undefinedTable): // only the connection of err has another search_path
+		return s.tableError(err)
 	}
 	return fmt.Errorf("sqlcheckpoint: cannot %s: %w", action, err)
+}
+
+// tableError wraps the error of a statement that has not found the table. If a job has selected
+// its tenant's schema, creating a second table there would repeat ticks.
+func (s *Store) tableError(err error) error {
+	advice := "create it with Store.CreateTable or Store.Schema"
+	if !strings.Contains(s.table, ".") {
+		advice += dialects[s.dialect].otherSchema
+	}
+	return fmt.Errorf("sqlcheckpoint: cannot read table %s; %s: %w", s.table, advice, err)
 }
 
 // dialectError wraps err if the database has another dialect than the Store. Otherwise it is nil.
