@@ -3,6 +3,7 @@ package guides
 import (
 	"context"
 	"errors"
+	"io"
 	"testing"
 	"time"
 
@@ -33,12 +34,13 @@ func (work fakeLog) Print(...any) { _ = work(context.Background()) }
 type fakeExec taskFunc
 
 func (work fakeExec) CommandContext(ctx context.Context, _ string) fakeCommand {
-	return func() error { return work(ctx) }
+	return fakeCommand{Run: func() error { return work(ctx) }}
 }
 
-type fakeCommand func() error
-
-func (run fakeCommand) Run() error { return run() }
+type fakeCommand struct {
+	Stdout, Stderr io.Writer
+	Run            func() error
+}
 
 func must[T any](v T, err error) T {
 	if err != nil {
