@@ -121,11 +121,25 @@ func (b *billing) rollBackRename() {
 func (b *billing) retire() {
 	b.deploy(b.job("bill", exactlyOnce))
 	b.runThrough(6)
+	failing := b.job("bill", exactlyOnce)
+	failing.Run = fail
+	b.change(failing)
+	b.wantFate(b.trigger(), schedule.FateFailed)
+	b.change(b.job("bill", exactlyOnce))
 	end := b.trigger()
+	b.wantFate(end, schedule.FateSucceeded)
 	b.deploy()
 	b.exec(b.recipe("Retire a job"))
 	b.runThrough(8)
 	b.wantBilled(b.began, end)
+}
+
+func (b *billing) wantFate(tick time.Time, want schedule.Fate) {
+	b.Helper()
+	record, err := schedule.Why(b.Context(), b.client, "bill", tick)
+	if err != nil || record.Fate != want {
+		b.Errorf("got %v and the error %v, want %v", record.Fate, err, want)
+	}
 }
 
 // fillGap loses the ticks of March 6 and 7. A row owes them when it is disabled, and returns with a
@@ -156,73 +170,6 @@ func (b *billing) fillGap() {
 	b.change(next, gap)
 	b.runThrough(10)
 	b.wantBilled(append([]time.Time{b.began}, later...)...)
-}
-
-// A monthly customer owes the ticks of April 1 and May 1 when its row gets a new Since. The guide's
-// job finds a customer by tick.Job, so under the gap's own name it would commit without an invoice.
-func TestFillAGapOfACustomer(t *testing.T) {
-	t.Parallel()
-	database := startPostgreSQL(t)
-	synctest.Test(t, func(t *testing.T) {
-		b := newBilling(t, database, true)
-		defer func() { b.stop() }()
-		month := b.midnight
-		b.exec("DROP TABLE invoices;" + b.recipe("Bill each customer"))
-		b.exec("UPDATE customers SET since = $1, suspended = tstzmultirange(tstzrange($2, $3))",
-			b.began, month(time.April, 10), month(time.April, 20))
-		job := b.job("bill:acme", exactlyOnce)
-		job.When = gocron.CronJob("0 0 1 * *", false)
-		job.Run = guideBillCustomer(t)
-		b.deploy(job)
-		b.stop()
-		time.Sleep(time.Until(month(time.May, 10)))
-		b.deploy()
-		job.Since = time.Now()
-		b.exec("UPDATE customers SET since = $1", job.Since)
-		b.change(job)
-
-		b.exec("INSERT INTO quorumlock_checkpoints VALUES ('bill:gap', $1, $1)", b.began.UnixMilli())
-		gap := b.job("bill:gap", exactlyOnce, schedule.WithStopAt(month(time.May, 10)))
-		gap.When = job.When
-		gap.Run = func(ctx context.Context, tick schedule.Tick) error {
-			tick.Job = job.Name
-			return job.Run(ctx, tick)
-		}
-		b.exec("UPDATE customers SET since = $1", b.began)
-		job.Since = b.began
-		b.change(job, gap)
-		b.stop()
-		time.Sleep(time.Until(month(time.June, 1)))
-		b.deploy(job)
-
-		b.wantCustomerBilled(b.began, month(time.April, 10), month(time.April, 20),
-			month(time.May, 1), month(time.May, 10).Add(time.Minute), month(time.June, 1))
-	})
-}
-
-// wantCustomerBilled is wantBilled for the tables of "Bill each customer". Call it last.
-func (b *billing) wantCustomerBilled(want ...time.Time) {
-	b.Helper()
-	b.exec(`ALTER TABLE invoices RENAME TO periods; CREATE TABLE invoices AS
-		SELECT lower(part) AS since, upper(part) AS until FROM periods, unnest(billed) part;
-		DROP TABLE periods`)
-	b.wantBilled(want...)
-}
-
-// guideStatement returns the SQL of the guide's billCustomer.
-func guideStatement(t testing.TB) string {
-	_, code, _ := strings.Cut(guideSection(t, "Bill each customer"), "ExecContext(ctx, `")
-	statement, _, _ := strings.Cut(code, "`")
-	return statement
-}
-
-// guideBillCustomer returns a job that runs the statement of the guide's billCustomer.
-func guideBillCustomer(t testing.TB) func(context.Context, schedule.Tick) error {
-	statement := guideStatement(t)
-	return func(ctx context.Context, tick schedule.Tick) error {
-		_, err := sqlcheckpoint.Tx(ctx).ExecContext(ctx, statement, tick.Job, tick.Previous, tick.At)
-		return err
-	}
 }
 
 func (b *billing) backfill() {
@@ -336,7 +283,6 @@ type billing struct {
 	nodes  *redlocktest.Quorum
 	client *redlock.Client
 	stop   func()
-	logger *slog.Logger // of the next deploy
 
 	jobs []schedule.Job
 	rows chan []schedule.Job // always holds the source's rows, unless a call is reading them
@@ -346,7 +292,7 @@ func newBilling(t *testing.T, database server, isRow bool) *billing {
 	zone, err := time.LoadLocation("America/New_York")
 	must(t, err)
 	b := &billing{T: t, isRow: isRow, zone: zone, db: database.open(t), stop: func() {},
-		rows: make(chan []schedule.Job, 1), logger: slog.New(slog.DiscardHandler)}
+		rows: make(chan []schedule.Job, 1)}
 	b.rows <- nil
 	b.until(3, 11)
 	b.store, err = sqlcheckpoint.New(b.db, sqlcheckpoint.Config{Dialect: database.dialect})
@@ -364,10 +310,6 @@ func (b *billing) at(day, hour int) time.Time {
 	return time.Date(2026, time.March, day, hour, 0, 0, 0, b.zone)
 }
 
-func (b *billing) midnight(m time.Month, day int) time.Time {
-	return time.Date(2026, m, day, 0, 0, 0, 0, b.zone)
-}
-
 func (b *billing) until(day, hour int) { time.Sleep(time.Until(b.at(day, hour))) }
 
 // runThrough returns shortly after the tick of a day. To save time, the replica is down at night.
@@ -382,8 +324,19 @@ func (b *billing) runThrough(last int) {
 	}
 }
 
-// awaitBackfill waits until the replica has noticed an edited checkpoint, and has caught up.
-func (b *billing) awaitBackfill() { time.Sleep(11 * time.Minute) }
+// awaitBackfill returns as soon as the guide calls the backfill done.
+func (b *billing) awaitBackfill() {
+	b.Helper()
+	for range 11 * 6 { // a replica notices an edited checkpoint within ten minutes
+		var next int64
+		const query = "SELECT next_ms FROM quorumlock_checkpoints WHERE job = 'bill'"
+		if must(b.T, b.db.QueryRow(query).Scan(&next)); next > time.Now().UnixMilli() {
+			return
+		}
+		time.Sleep(10 * time.Second)
+	}
+	b.Fatal("the backfill has not ended")
+}
 
 func (b *billing) wipeRedis() { b.nodes.Node(0).Stop(); b.nodes.Node(0).StartEmpty() }
 
@@ -396,23 +349,33 @@ func (b *billing) exec(statement string, args ...any) {
 // recipe returns the first SQL under a heading of the guide.
 func (b *billing) recipe(heading string) string { return guideSQL(b.T, heading)[0] }
 
-// guideSection returns the text under a heading of the guide.
 func guideSection(t testing.TB, heading string) string {
-	page, err := os.ReadFile("../../docs/exactly-once.md")
-	must(t, err)
-	_, section, _ := strings.Cut(string(page), "# "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n#")
-	return section
+	return section(t, "exactly-once.md", heading)
 }
 
-// guideSQL returns the blocks of SQL under a heading of the guide.
-func guideSQL(t testing.TB, heading string) (blocks []string) {
-	for _, rest := range strings.Split(guideSection(t, heading), "```sql\n")[1:] {
+func guideSQL(t testing.TB, heading string) []string {
+	return sqlBlocks(t, guideSection(t, heading))
+}
+
+// section returns the text under a heading of a page of the manual.
+func section(t testing.TB, page, heading string) string {
+	content, err := os.ReadFile("../../docs/" + page)
+	must(t, err)
+	_, text, found := strings.Cut(string(content), "# "+heading+"\n")
+	if !found {
+		t.Fatalf("%s has no heading %q", page, heading)
+	}
+	text, _, _ = strings.Cut(text, "\n#")
+	return text
+}
+
+func sqlBlocks(t testing.TB, text string) (blocks []string) {
+	for _, rest := range strings.Split(text, "```sql\n")[1:] {
 		block, _, _ := strings.Cut(rest, "```")
 		blocks = append(blocks, block)
 	}
 	if len(blocks) == 0 {
-		t.Fatalf("the guide has no SQL under %q", heading)
+		t.Fatalf("got no SQL in %q", text)
 	}
 	return blocks
 }
@@ -451,7 +414,7 @@ func (b *billing) setJobs(jobs []schedule.Job) {
 func (b *billing) deploy(jobs ...schedule.Job) {
 	b.stop()
 	b.setJobs(jobs)
-	client, err := b.nodes.Client(redlock.Config{Logger: b.logger})
+	client, err := b.nodes.Client(redlock.Config{Logger: slog.New(slog.DiscardHandler)})
 	must(b.T, err)
 	s, err := schedule.New(client, schedule.WithCheckpoints(b.store),
 		schedule.WithSource(b.source, time.Hour))

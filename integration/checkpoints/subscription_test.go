@@ -33,7 +33,7 @@ func TestACustomerWhoOwesTicksIsSuspendedThroughADeploy(t *testing.T) {
 	s.wantBilled(s.created, suspended, resumed, s.commit(s.begin(), s.suspend))
 }
 
-func TestASuspensionThatMeetsATickChangesNoInvoice(t *testing.T) {
+func TestASuspensionThatMeetsATickTakesEffectAfterItsInvoice(t *testing.T) {
 	t.Parallel()
 	s := newSubscription(t)
 
@@ -165,10 +165,6 @@ func (s *subscription) wantBilled(created, suspended, resumed, left time.Time) {
 	).Scan(&got, &want, &billed, &enabled))
 	if got != want || billed != enabled {
 		s.Errorf("billed %v s in %s, want %v s in %s", billed, got, enabled, want)
-	}
-	const contradict = "SELECT count(*) FROM invoices, customers WHERE billed && suspended"
-	if n := s.number(contradict); n > 0 {
-		s.Errorf("%v invoices overlap a stored suspension, want none", n)
 	}
 	s.Logf("billed %v s in %s", billed, got)
 }

@@ -42,7 +42,7 @@ func main() {
 	}
 }
 
-// customers is the source. It returns suspended customers too, because they may still owe ticks.
+// customers is the source. It returns suspended customers too, because they may have unbilled time.
 func customers(ctx context.Context, names ...string) (jobs []schedule.Job, err error) {
 	rows, err := db.QueryContext(ctx, `SELECT job, crontab, since
 		FROM customers WHERE $1 OR job = ANY($2)`, len(names) == 0, names)
@@ -64,15 +64,14 @@ func customers(ctx context.Context, names ...string) (jobs []schedule.Job, err e
 	return jobs, rows.Err()
 }
 
-// billCustomer writes the invoice of a period. Its UPDATE locks the customer's row. So the invoice
-// either sees a concurrent suspension, or that suspension starts after the period.
+// billCustomer bills the time from billed_until to the tick. It locks the customer's row, so the
+// application may run the same statement at any time, as for a final invoice.
 func billCustomer(ctx context.Context, tick schedule.Tick) error {
 	_, err := sqlcheckpoint.Tx(ctx).ExecContext(ctx, `
-		WITH customer AS (UPDATE customers SET billed_until = greatest(billed_until, $3)
-			WHERE job = $1 RETURNING since, suspended)
-		INSERT INTO invoices SELECT $1, $2, $3,
-			tstzmultirange(tstzrange(greatest(since, $2), $3)) - suspended FROM customer`,
-		tick.Job, tick.Previous, tick.At)
+		WITH invoice AS (INSERT INTO invoices
+			SELECT job, billed_until, $2, tstzmultirange(tstzrange(billed_until, $2)) - suspended
+			FROM customers WHERE job = $1 AND billed_until < $2 FOR UPDATE RETURNING until)
+		UPDATE customers SET billed_until = until FROM invoice WHERE job = $1`, tick.Job, tick.At)
 	return err
 }
 
