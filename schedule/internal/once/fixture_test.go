@@ -1,7 +1,6 @@
 package once_test
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,9 +54,6 @@ type service struct {
 	options []schedule.Option
 	slowBy  time.Duration // of each Load
 	ttl     time.Duration // 0: the default
-	reload  time.Duration // of the source; 0: an hour
-
-	down atomic.Bool // the database fails
 
 	loads, lookups, transactions atomic.Int64
 
@@ -99,7 +95,7 @@ func (s *service) start(n int) *schedule.Scheduler {
 	for range n {
 		c := s.client()
 		r, err := schedule.New(c, append(s.options, schedule.WithCheckpoints(s),
-			schedule.WithSource(s.source, cmp.Or(s.reload, time.Hour)))...)
+			schedule.WithSource(s.source, time.Hour))...)
 		s.must(err)
 		for _, j := range s.added {
 			_, err := r.Add(j.Name, j.When, j.Run, j.Options...)
@@ -272,9 +268,6 @@ func (s *service) query(ctx context.Context, count *atomic.Int64, f func() error
 		}
 	}
 	clock.Sleep(ctx, time.Millisecond)
-	if s.down.Load() {
-		return errBroken
-	}
 	return f()
 }
 
