@@ -208,7 +208,7 @@ func TestRiskyConfigsLogAWarning(t *testing.T) {
 		"four nodes": {4, redlock.Config{}, []string{"even number of nodes, 4", "than 3;"}},
 		"durations without a unit": {3,
 			redlock.Config{NodeTimeout: 500, ConnectTimeout: 5, RenewEvery: 3},
-			[]string{"NodeTimeout 500ns, ConnectTimeout 5ns, RenewEvery 3ns: below 1ms"}},
+			[]string{"NodeTimeout 500ns, ConnectTimeout 5ns, RenewEvery 3ns: a duration is below 1 ms"}},
 		"defaults below 1 ms": {3, redlock.Config{TTL: 3 * time.Millisecond}, nil},
 		"no restart guard": {3, redlock.Config{DisableRestartGuard: true},
 			[]string{"DisableRestartGuard"}},

@@ -3,6 +3,8 @@ package redlock
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
 )
 
 // A unitLog warns of options that look like a number without a unit, once for each option. WithTTL
@@ -16,8 +18,8 @@ func (c *Client) logTinyOptions(o *lockOptions) {
 }
 
 func (c *Client) logIfTiny(option string, d time.Duration, logged *atomic.Bool) {
-	if 0 < d && d < time.Millisecond && !logged.Swap(true) {
-		c.log.Warn("redlock: an option is below 1ms; a number without a unit means nanoseconds, so"+
-			" add one, as in 3*time.Second", "option", option, "value", d.String())
+	if clock.LacksUnit(d) && !logged.Swap(true) {
+		c.log.Warn("redlock: "+clock.UnitWarning, "option", option, "value", d.String(),
+			"advice", clock.UnitAdvice)
 	}
 }
