@@ -306,8 +306,9 @@ func (s *takeoverScene) excuseLoss(run gocronCall, plain *takeoverScene) string 
 			run.asked < leader.ended+time.Second {
 			return "a leader that doubted its queue had just resigned, and no standby followed"
 		}
+		// A call that has waited for its election leaves the mark of its answer, not of its question.
 		if s.kind == wrongClocks && c.err == nil && c.by != leader.by && c.asked < run.asked &&
-			c.clock() >= due {
+			c.answered+c.skew >= due {
 			return "an earlier leader's fast clock had reached it"
 		}
 		if c.gocronTick == tick && c.by == leader.by && c.option && s.seemsQueued(c) {
