@@ -74,7 +74,8 @@ func TokenOf(seen []Inspection, holder string) (token uint64) {
 		}
 	}
 	for counter, n := range nodes {
-		if n > nodes[token] || n == nodes[token] && counter < token {
+		winsTie := n == nodes[token] && counter < token
+		if n > nodes[token] || winsTie {
 			token = counter
 		}
 	}

@@ -28,7 +28,8 @@ func (a *bid) repairAfter(delay time.Duration, node int, ttl time.Duration) {
 	time.AfterFunc(delay, func() {
 		age := a.engine().settings.Clock.Now().Since(a.started)
 		extension := a.hold.pendingExtension()
-		needed := age < ttl/3 || age < 2*ttl/3 && extension > 0
+		firstRenewalPending := age < 2*ttl/3 && extension > 0
+		needed := age < ttl/3 || firstRenewalPending
 		if !needed || a.hold.freed.Load() || a.hold.Voters().Has(node) {
 			return
 		}

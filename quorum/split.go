@@ -94,10 +94,10 @@ func (a *bid) retryTimeouts() (asked, failing bool) {
 	var nodes []int
 	for i := range a.ballots {
 		b := &a.ballots[i]
-		timedOut := a.votes[i].Kind == vote.Failed && b.inFlight == nil && a.hold.unanswered.Has(i) &&
-			!b.retried && !a.hold.invalidKey.Has(i) && errors.Is(b.err, redisnode.ErrTimeout)
+		failed := a.votes[i].Kind == vote.Failed && b.inFlight == nil
+		timedOut := failed && a.hold.unanswered.Has(i) && errors.Is(b.err, redisnode.ErrTimeout)
 		switch {
-		case !timedOut:
+		case !timedOut, b.retried, a.hold.invalidKey.Has(i):
 		case a.engine().group.IsFailing(i):
 			failing = true
 		default:

@@ -21,7 +21,8 @@ func (c *Client) outcomeError(op, name string, out quorum.Outcome) *RoundError {
 	e := c.noQuorumError(op, name, f)
 	e.quarantined = e.quarantined && out.Verdict == vote.NoQuorum
 	e.split = out.Verdict == vote.Split && out.Err == nil && len(out.Errs) == 0
-	e.heldHere = f.Kind == ErrHeld && e.heldBySelf() && !isReserved(name) && c.renewer.has(name)
+	hasOwnIdentity := f.Kind == ErrHeld && e.heldBySelf()
+	e.heldHere = hasOwnIdentity && !isReserved(name) && c.renewer.has(name)
 	return e
 }
 

@@ -129,7 +129,10 @@ func (cfg *Config) possibleTestServers() (nodes vote.Set) {
 // isLoopback reports whether a host:port is on this machine, without a DNS lookup.
 func isLoopback(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
-	return err == nil && (host == "" || host == "localhost" || net.ParseIP(host).IsLoopback())
+	if err != nil {
+		return false
+	}
+	return host == "" || host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
 // ownClient returns the user's client for a node, and where it is in the Config.

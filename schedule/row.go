@@ -59,8 +59,9 @@ func (r *row) follow(j *job) func(context.Context, Tick) error {
 // lacks reports whether the row is a one-time job that an edit has moved away from a tick of j. Its
 // Run would do the work of the new time. A recurring row still wants its old tick finished.
 func (v *rowVersion) lacks(j *job, tick Tick) bool {
-	return v.spec != &j.spec && v.spec.IsOneTime() && !tick.Manual && !tick.Rerun &&
-		!v.spec.Has(tick.At)
+	editedOneTime := v.spec != &j.spec && v.spec.IsOneTime()
+	requested := tick.Manual || tick.Rerun
+	return editedOneTime && !requested && !v.spec.Has(tick.At)
 }
 
 // hasMoved reports whether the job is a one-time row that no longer has the tick.
@@ -94,7 +95,7 @@ func (r *row) update(run func(context.Context, Tick) error) {
 // which the row has moved without the sender's knowledge. If only the spread has changed, the
 // sender asks again once it has read the new schedule.
 func (j *job) refusesBulkRerun(req script.Control) bool {
-	return req.Kind == script.ControlRerun && req.Reason != "" &&
-		req.Reason != operate.BulkReason(j.ticks.Recorder.Description()) &&
+	isBulk := req.Kind == script.ControlRerun && req.Reason != ""
+	return isBulk && req.Reason != operate.BulkReason(j.ticks.Recorder.Description()) &&
 		!j.spec.Has(time.UnixMilli(req.At))
 }

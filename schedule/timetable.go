@@ -26,7 +26,8 @@ func (tt *timetable) runTimes(j *job, n int) ([]time.Time, error) {
 	if err == nil && j.once != nil { // gocron does not have its times
 		return tt.upcoming(j, n), nil
 	}
-	if err == nil && len(times) == 0 && tt.life.currentState() == stateStarted && !tt.clock.Synced() {
+	listsNone := err == nil && len(times) == 0
+	if listsNone && tt.life.currentState() == stateStarted && !tt.clock.Synced() {
 		// gocron does not start until a majority of the nodes answers. Use this machine's clock.
 		times = j.spec.NextTimes(tt.clock.Now(), n)
 	}

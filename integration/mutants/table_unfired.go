@@ -99,7 +99,7 @@ var unfiredMutants = []Mutant{
 		Name:    "an unfired tick ignores a daylight saving policy",
 		Rule:    "no tick runs that gocron may have left out",
 		File:    "schedule/internal/wrapper/plan.go",
-		Old:     " && !p.DSTPolicy",
+		Old:     " || p.DSTPolicy",
 		New:     "",
 		Package: "./schedule/internal/wrapper",
 		Run:     "^TestAnUnfiredTickMustBeOneThatGocronWouldHaveFired$",

@@ -71,8 +71,8 @@ func (s *snapshot) event(before *snapshot) string {
 		return "is"
 	case s.status.Holder != before.status.Holder && s.status.Holder == "":
 		return "free"
-	case s.status.Holder != before.status.Holder || s.status.Holder != "" &&
-		s.status.Token != before.status.Token:
+	case s.status.Holder != before.status.Holder,
+		s.status.Holder != "" && s.status.Token != before.status.Token:
 		return "taken"
 	case s.status.Votes != before.status.Votes:
 		return "votes"

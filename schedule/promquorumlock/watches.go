@@ -17,11 +17,12 @@ type watch struct {
 
 // isOver reports whether the Collector can forget the watch. A closed elector stays, because the
 // alert NoLeader needs its series.
-func (w watch) isOver() bool { return w.ClientClosed() || w.Election == "" && w.Ended() }
+func (w watch) isOver() bool { return w.ClientClosed() || (w.Election == "" && w.Ended()) }
 
 // replaces reports whether old is a closed elector of the same election as w.
 func (w watch) replaces(old watch) bool {
-	return w.Election != "" && w.Election == old.Election && w.Quorum == old.Quorum && old.Ended()
+	sameElection := w.Election != "" && w.Election == old.Election && w.Quorum == old.Quorum
+	return sameElection && old.Ended()
 }
 
 // A watchList holds the watches of a Collector.

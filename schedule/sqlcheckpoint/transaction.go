@@ -53,7 +53,8 @@ func (t *transaction) start(ctx context.Context, m move) error {
 // their own. On MySQL, a job that commits and also ignores an SQL error can lose its later writes.
 func (t *transaction) finish(ctx context.Context, jobErr error) error {
 	_, err := t.session.tx().ExecContext(ctx, "RELEASE "+savepoint)
-	ended := err != nil && ctx.Err() == nil &&
+	refused := err != nil && ctx.Err() == nil
+	ended := refused &&
 		(errors.Is(err, sql.ErrTxDone) || strings.Contains(strings.ToLower(err.Error()), "savepoint"))
 	switch {
 	case ended && jobErr != nil: // the job's error may be the cause, such as a deadlock on MySQL

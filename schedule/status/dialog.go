@@ -27,7 +27,8 @@ func (v view) buttons(j *job, may func(action string) bool) (all []button) {
 		}
 	}
 	add(j.IsPaused(), command.Resume, "Resume")
-	if t, ok := j.tickToRerun(); ok && j.local && j.runStart().IsZero() && may(command.Rerun) {
+	isIdleHere := j.local && j.runStart().IsZero()
+	if t, ok := j.tickToRerun(); ok && isIdleHere && may(command.Rerun) {
 		all = append(all, button{"Rerun the tick of " + v.formatTime(t.At),
 			v.actionURL(j.Name, "do", command.Rerun, t.At)})
 	}

@@ -75,7 +75,8 @@ func needsQuotes(value string) bool {
 // altersDisplay reports whether a character is invisible, or can change how the text around it is
 // shown. Line feeds and tabs are valid in a label, and joiners are part of ordinary words and emoji.
 func altersDisplay(r rune) bool {
-	if r == '\n' || r == '\t' || unicode.IsPrint(r) || unicode.Is(unicode.Join_Control, r) {
+	isLayout := r == '\n' || r == '\t'
+	if isLayout || unicode.IsPrint(r) || unicode.Is(unicode.Join_Control, r) {
 		return false
 	}
 	return unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp)

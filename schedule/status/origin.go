@@ -26,7 +26,7 @@ func checkOrigin(r *http.Request) error {
 	}
 	origin, host := r.Header.Get("Origin"), cmp.Or(forwardedHost(r.Header), r.Host)
 	port := firstValue(r.Header, "X-Forwarded-Port")
-	if hasHost(origin, host) || port != "" && hasHost(origin, host+":"+port) {
+	if hasHost(origin, host) || (port != "" && hasHost(origin, host+":"+port)) {
 		return nil
 	}
 	return fmt.Errorf("the request comes from another site: its Origin is %s, but its host is %s. "+

@@ -29,8 +29,8 @@ func (j *job) adoptOwed() {
 		j.Owed = stored.Oldest
 		j.OwedTicks = stored.Ticks
 		fallthrough
-	case j.Owed.Equal(stored.Oldest) && (j.OwedCause == "" ||
-		j.OwedCause == ledger.OwedByRun && stored.Err != ""):
+	case j.Owed.Equal(stored.Oldest) && j.OwedCause == "",
+		j.Owed.Equal(stored.Oldest) && j.OwedCause == ledger.OwedByRun && stored.Err != "":
 		j.OwedCause = stored.Cause
 		j.OwedError = stored.Err
 	}
@@ -40,7 +40,8 @@ func (j *job) adoptOwed() {
 // before this replica has noticed it.
 func (j *job) owes() bool {
 	t, _ := j.TickAt(j.Owed)
-	return !j.Owed.IsZero() && (t.Status != ledger.StatusDone || t.Owed || j.OwedTicks > 1)
+	oldestCommitted := t.Status == ledger.StatusDone && !t.Owed
+	return !j.Owed.IsZero() && (!oldestCommitted || j.OwedTicks > 1)
 }
 
 // isInArrears reports whether the owed ticks of a job need attention. One long run does not.
@@ -49,8 +50,9 @@ func (j *job) isInArrears(now time.Time) bool {
 		return false
 	}
 	t, _ := j.TickAt(j.Owed)
-	return j.OwedCause != "" || now.Sub(j.OwedSince) >= ledger.MaxQuietDelay &&
-		(j.OwedTicks > 1 || !isRunning(t) && !isQueued(t))
+	isOneLongRun := j.OwedTicks <= 1 && (isRunning(t) || isQueued(t))
+	isOverdue := now.Sub(j.OwedSince) >= ledger.MaxQuietDelay && !isOneLongRun
+	return j.OwedCause != "" || isOverdue
 }
 
 // isUnattended reports whether a job owes ticks, and no replica seems to have it.
@@ -194,5 +196,7 @@ func (j *job) mayRerun(t ledger.TickStatus) bool {
 		return t.At.Equal(j.Owed)
 	}
 	recorded := t.Token != 0 || t.Waiting || t.Status == ledger.StatusLost
-	return isRerunnable(t) && recorded && !j.IsErased(t) && (!j.ExactlyOnce || t.At.Equal(j.Owed))
+	stillStored := recorded && !j.IsErased(t)
+	checkpointAllows := !j.ExactlyOnce || t.At.Equal(j.Owed)
+	return isRerunnable(t) && stillStored && checkpointAllows
 }

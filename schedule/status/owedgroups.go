@@ -94,6 +94,11 @@ func (v view) addOwedGroups(x *index) map[*job]int {
 // shows. The source and the checkpoints are often in one database, but wrap its error differently.
 func (v *snapshot) sharesSourceError(j *job) bool {
 	innermost := func(text string) string { return text[strings.LastIndex(text, ": ")+1:] }
-	return v.sourceFails() && (j.OwedCause == ledger.OwedBySource ||
-		j.OwedCause == ledger.OwedByDatabase && innermost(j.OwedError) == innermost(v.rows.Error))
+	switch {
+	case !v.sourceFails():
+		return false
+	case j.OwedCause == ledger.OwedByDatabase:
+		return innermost(j.OwedError) == innermost(v.rows.Error)
+	}
+	return j.OwedCause == ledger.OwedBySource
 }

@@ -175,9 +175,11 @@ func (w *pendingWrite) Receive(r *member.Request, got member.Answer) {
 	if got.Err != nil && !got.Late && !w.until.IsZero() {
 		w.store.group.RetryResultWrite(r.Node(), w.command, w.until)
 	}
-	if !got.Late && (got.Err == nil && int(w.accepted.Add(1)) == w.store.majority ||
-		int(w.answers.Add(1)) == len(w.requests)) {
-		w.closeSent.Do(func() { close(w.sent) })
+	if !got.Late {
+		completesMajority := got.Err == nil && int(w.accepted.Add(1)) == w.store.majority
+		if completesMajority || int(w.answers.Add(1)) == len(w.requests) {
+			w.closeSent.Do(func() { close(w.sent) })
+		}
 	}
 	if got.Err != nil {
 		return

@@ -53,8 +53,9 @@ func allowsDirect(nodes []redisnode.Node) bool {
 // isAlone reports whether r is the only request to a near node, and the last batch had only one
 // too. Concurrent callers gain more from sharing batches. Called with m.mu held.
 func (s *sender) isAlone(r *Request) bool {
-	return len(s.queue) == 1 && s.queue[0] == r && !r.answered && len(s.batches) == 0 &&
-		s.lastSize == 1 && s.rtt.maxInFlight() == 1
+	onlyOneQueued := len(s.queue) == 1 && s.queue[0] == r && !r.answered
+	isQuiet := len(s.batches) == 0 && s.lastSize == 1
+	return onlyOneQueued && isQuiet && s.rtt.maxInFlight() == 1
 }
 
 // takeIfAlone returns a batch of r for its caller to send, or nil if a worker must send r.

@@ -176,7 +176,8 @@ func (m *member) report(ctx context.Context) (_ guard.NodeReport, answered bool)
 	// A migration is reported first, because it is also the cause of a quarantine. Neither waiting
 	// nor starting the service helps a node that refuses writes.
 	isNew := errors.Is(r.Err, redisnode.ErrUnused) || errors.As(r.Err, new(*guard.WaitError))
-	if redisnode.IsMigrating(writeErr) || r.Err == nil || isNew && writeErr != nil {
+	newAndRefusesWrites := isNew && writeErr != nil
+	if redisnode.IsMigrating(writeErr) || r.Err == nil || newAndRefusesWrites {
 		r.Err = writeErr
 	}
 	return r, true

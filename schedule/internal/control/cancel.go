@@ -46,7 +46,7 @@ func (r *run) cancelIfCovered(all records) {
 // Canceled reports whether a job's tick was canceled, according to the copy or to the cancel record
 // that the caller has read from the nodes. firstToken is as for Track. A nil Follower has no copy.
 func (f *Follower) Canceled(job string, firstToken uint64, read script.Control) bool {
-	return read.Cancels(firstToken) || f != nil && f.all()[cancelKey(job)].Cancels(firstToken)
+	return read.Cancels(firstToken) || (f != nil && f.all()[cancelKey(job)].Cancels(firstToken))
 }
 
 func cancelKey(job string) script.ControlKey {

@@ -31,14 +31,16 @@ func (j Job) firstOwedTime(now time.Time) time.Time {
 // hasFixedTimes reports whether the job's ticks are the same for any start time.
 func (j Job) hasFixedTimes() bool {
 	sp := spec.Spec{Schedule: j.schedule}
-	return j.policy.Interval == 0 && !j.policy.OnlyRecorded && sp.Stride() <= 1 && !sp.IsOneTime()
+	countsFromStart := j.policy.Interval != 0 || sp.Stride() > 1
+	return !countsFromStart && !j.policy.OnlyRecorded && !sp.IsOneTime()
 }
 
 // withoutExtraStart drops the first of a job's run times if only its start time makes gocron run it
 // then. The scans would otherwise distrust the schedule until its next tick.
 func (j Job) withoutExtraStart(times []time.Time) []time.Time {
 	first := times[0]
-	if len(times) > 1 && first.Equal(j.policy.Start) && j.hasFixedTimes() && !j.Spec(first).Has(first) {
+	beginsAtStart := len(times) > 1 && first.Equal(j.policy.Start)
+	if beginsAtStart && j.hasFixedTimes() && !j.Spec(first).Has(first) {
 		return times[1:]
 	}
 	return times

@@ -47,7 +47,8 @@ func (j *Job) AwaitTurn(ctx context.Context, at int64, timeLeft time.Duration) S
 			return Sighting{}
 		}
 		seen := c.seen[i]
-		busy := c.busy[owner] || rank == frontRanks && (c.slow || len(c.busy) > 0 || seen.failed)
+		frontIsBusy := c.slow || len(c.busy) > 0 || seen.failed
+		busy := c.busy[owner] || (rank == frontRanks && frontIsBusy)
 		if seen.Owner != "" || !busy {
 			return seen
 		}

@@ -124,7 +124,8 @@ func (t *table[R]) applyRow(call uint64, name string, rows []R, i int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	last, known := t.entries[name]
-	if last.call > call || !known && t.lastLoad > call {
+	absentFromLaterLoad := !known && t.lastLoad > call
+	if last.call > call || absentFromLaterLoad {
 		return
 	}
 	if call == t.lastLoad {

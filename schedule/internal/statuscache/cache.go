@@ -85,9 +85,16 @@ func (c *Cache) RefreshAll(ctx context.Context) (current bool) {
 func (c *Cache) awaitRead(
 	ctx context.Context, read <-chan struct{}, firstWait time.Duration, readAt func() time.Time,
 ) bool {
-	return await(ctx, read, firstWait) || c.hasQuorum() &&
-		(await(ctx, read, shortWait-firstWait) ||
-			c.replica.Now().Sub(readAt()) < maxFallbackAge || await(ctx, read, maxWait-shortWait))
+	switch {
+	case await(ctx, read, firstWait):
+		return true
+	case !c.hasQuorum():
+		return false
+	case await(ctx, read, shortWait-firstWait):
+		return true
+	}
+	previousIsRecent := c.replica.Now().Sub(readAt()) < maxFallbackAge
+	return previousIsRecent || await(ctx, read, maxWait-shortWait)
 }
 
 // Local returns the cached histories of this replica's jobs.

@@ -61,7 +61,7 @@ func (m *marks) learn(seen []Node, term string, now time.Duration) (proven bool)
 	}
 	for _, n := range seen {
 		switch {
-		case n.Mark == 0 || n.By != "" && n.By == m.own:
+		case n.Mark == 0, n.By != "" && n.By == m.own:
 		case term != "" && n.By == term: // a run before this read has replaced the previous mark
 			m.lost = max(m.lost, n.lastTick())
 		default:

@@ -37,7 +37,8 @@ func (j *lockedJob) warnIfContextEnded() {
 	time.AfterFunc(maxExitTime, func() {
 		release()
 		gone := j.removed.Load() && !j.isOneTime() // see removeIfFinished
-		if j.scheduler.isActive() && !gone && !j.dismissed.Load() && !j.hasSuccessor() {
+		isWanted := j.scheduler.isActive() && !gone && !j.dismissed.Load()
+		if isWanted && !j.hasSuccessor() {
 			j.warn("schedule: the job's context has ended, so this replica no longer runs the job",
 				"give gocron.WithContext a context that lasts until Shutdown, and not that of a start"+
 					" hook or a request; to stop a job on purpose, call RemoveJob")
