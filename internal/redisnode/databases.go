@@ -7,6 +7,13 @@ import (
 
 // DatabaseOf returns the number of the database that an address selects, or "" if it is invalid.
 func DatabaseOf(addr string) string {
+	if NamesGroup(addr) {
+		options, _, err := parseGroup(addr)
+		if err != nil {
+			return ""
+		}
+		return strconv.Itoa(options.DB)
+	}
 	options, _, err := parseAddr(addr)
 	if err != nil {
 		return ""

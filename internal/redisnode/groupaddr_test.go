@@ -100,3 +100,17 @@ func TestAGroupsAddressGetsTheUsualWarnings(t *testing.T) {
 		}
 	}
 }
+
+func TestTheDatabaseOfAGroupIsRead(t *testing.T) {
+	t.Parallel()
+	for addr, want := range map[string]string{
+		"redis://s1:1?master_name=m":                    "0",
+		"valkey://s1:1/2?master_name=m&password=secret": "2",
+		"redis://s1:1/2?master_name=m&db=3":             "3",
+		"redis://s1:1/2?master_name=":                   "",
+	} {
+		if got := redisnode.DatabaseOf(addr); got != want {
+			t.Errorf("DatabaseOf(%q) = %q, want %q", addr, got, want)
+		}
+	}
+}
