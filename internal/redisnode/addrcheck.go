@@ -51,6 +51,10 @@ func (p *addrParts) parse(addr string) (options *redis.Options, problem string) 
 	if err != nil || p.hasIgnoredText(addr) {
 		return nil, p.urlProblem()
 	}
+	if hidesPassword(addr) {
+		return nil, "its path or the value of an option contains a password; write that before the" +
+			" host, as in redis://:password@host:6379"
+	}
 	if options.Network == "tcp" {
 		problem = dialProblem(options.Addr)
 	}
@@ -391,8 +395,15 @@ func AddrWarnings(addr string) (warnings []string) {
 		warnings = append(warnings, "has no host and means "+options.Addr+", on this machine")
 	case ip.IsUnspecified():
 		warnings = append(warnings, "means this machine")
+	case NamesGroup(addr) && lacksPort(addr):
+		warnings = append(warnings, "has no port and means 6379; "+adviceSentinelPort)
 	case strings.HasSuffix(u.Host, ":"):
 		warnings = append(warnings, "has an empty port and means 6379")
+	}
+	// Such an address has always worked, without those options. To apply them may move the client
+	// to another database, so the user must decide.
+	if strings.Contains(strings.ToLower(u.RawQuery), "&amp;") {
+		warnings = append(warnings, "has &amp; in place of &, so the option after it is ignored")
 	}
 	if options.Username != "" && options.Password == "" && !options.AuthEmptyPassword {
 		warnings = append(warnings, "has a user and no password, so it does not log in;"+

@@ -14,8 +14,9 @@ import (
 // omitted stands for text that may be a password.
 const omitted = "..."
 
-// hostPattern matches an IPv6 address, or text without any delimiter of a connection string.
-const hostPattern = `(\[[\w:.%]*\]|[^\s:=,;|&?#/"']*)`
+// hostPattern matches an IPv6 address, or text without any delimiter of a connection string. A %
+// can stand for any delimiter.
+const hostPattern = `(\[[\w:.%]*\]|[^\s:=,;|&?#/"'%]*)`
 
 var (
 	// plainName matches a host with or without a port, a socket's path, or "client 2 (host:port)".

@@ -15,7 +15,9 @@ var (
 	// tlsFlag matches the flag with which that command uses TLS even for redis://.
 	tlsFlag = regexp.MustCompile(`(^|\s)--tls\b`)
 	// tlsWord matches a mention of TLS, as in (TLS), --ssl, ssl=True or REDIS_TLS_URL.
-	tlsWord = regexp.MustCompile(`(?i)tls|ssl|secure|encrypt`)
+	tlsWord = regexp.MustCompile(`(?i)tls|ssl|secure|encrypt|(rediss|valkeys)\b|sentinels://`)
+	// tlsScheme matches a scheme with TLS, also of another library, as in rediss+sentinel://.
+	tlsScheme = regexp.MustCompile(`(?i)(rediss|valkeys)([+-]\w+)*://`)
 	// commentStart matches the sign of a comment, in the usual files of settings.
 	commentStart = regexp.MustCompile(`(^|\s+)(#|//\s)`)
 	// label matches a variable's name, a key or an item of YAML, or a flag.
@@ -27,15 +29,25 @@ var (
 // badAddress returns the error for an invalid address. If the address mentions TLS, so does the
 // error: without that text the address may be valid, and would send the password unencrypted.
 func badAddress(addr, problem string) error {
-	if len(addr) <= maxPasted && tlsWord.MatchString(addr) &&
-		!strings.Contains(addr+problem, "rediss://") {
-		problem += "; for TLS, begin the address with rediss://"
+	if len(addr) <= maxPasted && tlsWord.MatchString(addr) {
+		problem = keepingTLS(addr, problem)
 	}
 	return errors.New("bad address: " + problem)
 }
 
-// textAround describes text that was copied together with an address, or returns "". addr must be
-// invalid. Where that text could also be part of a password, the rest must be a valid address.
+// keepingTLS returns the problem of an address that mentions TLS, with advice that keeps TLS.
+func keepingTLS(addr, problem string) string {
+	if tlsScheme.MatchString(addr) && !strings.Contains(problem, "rediss://") {
+		problem = strings.ReplaceAll(problem, "redis://", "rediss://") // in its examples
+	}
+	if strings.Contains(addr+problem, "rediss://") {
+		return problem
+	}
+	return problem + "; for TLS, begin the address with rediss://"
+}
+
+// textAround describes what copying or a template has added to an address, or returns "". addr must
+// be invalid. Where that text could also be part of a password, the rest must be a valid address.
 func textAround(addr string) string {
 	if len(addr) > maxPasted {
 		return ""
@@ -45,6 +57,12 @@ func textAround(addr string) string {
 	}
 	if clientCommand.MatchString(addr) {
 		return "it is a redis-cli command; pass only the URL, as in redis://user:password@host:6379"
+	}
+	if problem := ampersandProblem(addr); problem != "" {
+		return problem
+	}
+	if isEncodedAddr(addr) {
+		return problemEncoded
 	}
 	if hasComment(addr) {
 		return "it has a comment; remove the # or //, and the comment's text"

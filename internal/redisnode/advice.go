@@ -14,6 +14,8 @@ const (
 	adviceNoTLSConfig = "If the server does not use TLS, remove TLSConfig from the go-redis client"
 	adviceProxy       = "If it is twemproxy, which is not supported, connect to Redis itself"
 	adviceVariable    = "the user or password looks like an unexpanded variable; pass its value"
+
+	adviceSentinelPort = "a sentinel usually listens on port 26379"
 )
 
 // errAdvised marks an error that has its advice already.
@@ -32,6 +34,14 @@ func (n *RedisNode) Explain(err error) error {
 	if err == nil || errors.Is(err, errAdvised) {
 		return err
 	}
+	if n.group != nil {
+		return n.group.withPortAdvice(n.explain(err))
+	}
+	return n.explain(err)
+}
+
+// explain is Explain for an error without advice, apart from the port of a sentinel.
+func (n *RedisNode) explain(err error) error {
 	if IsErrorReply(err) {
 		return n.explainLogin(err)
 	}

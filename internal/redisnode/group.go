@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -17,6 +18,7 @@ type group struct {
 	sentinelUser, sentinelPassword string
 	disconnect                     context.CancelFunc // ends the dials and calls in flight
 	primary                        *primaryWatch
+	lacksPort                      bool // the first sentinel has the default port, which is that of Redis
 }
 
 // sentinelSteps is how many timeouts of a sentinel fit into the connect timeout. go-redis asks a
@@ -38,7 +40,9 @@ func dialGroup(addr string, timeout, connectTimeout time.Duration) (*RedisNode, 
 	client := redis.NewFailoverClient(options)
 	client.AddHook(primary)
 	node := WrapWithTimeouts(client, name, timeout, connectTimeout)
-	node.group = &group{options.SentinelUsername, options.SentinelPassword, disconnect, primary}
+	node.group = &group{sentinelUser: options.SentinelUsername,
+		sentinelPassword: options.SentinelPassword, disconnect: disconnect, primary: primary,
+		lacksPort: lacksPort(addr)}
 
 	// The client has copied the options for the servers, and reads those for the sentinels later.
 	options.MaxRetries = -1
@@ -119,6 +123,27 @@ func (g *group) explain(err error, servers *redis.Options) error {
 	}
 	return err
 }
+
+// withPortAdvice adds the usual port to a failure of sentinels that have never named a primary, if
+// the address has no port, or if it leads to a server without the command SENTINEL.
+func (g *group) withPortAdvice(err error) error {
+	atSentinel := IsSentinelFailure(err) || errors.Is(err, ErrSentinelTimeout)
+	if !atSentinel || g.primary.wasNamed() {
+		return err
+	}
+	switch {
+	case unknownSentinel.MatchString(ReplyText(err)):
+		err = fmt.Errorf("%w (that server is not a sentinel; %s)", err, adviceSentinelPort)
+	case g.lacksPort:
+		err = fmt.Errorf("%w (the address has no port, which means 6379; %s)", err, adviceSentinelPort)
+	default:
+		return err
+	}
+	return Mark(err, errAdvised)
+}
+
+// unknownSentinel matches the reply of Redis itself to a command for a sentinel.
+var unknownSentinel = regexp.MustCompile(`(?i)^ERR unknown command\W+sentinel\b`)
 
 // loginError marks err as the failure of a login with these credentials.
 func loginError(err, login error, user, password string) error {

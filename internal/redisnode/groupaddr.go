@@ -69,9 +69,9 @@ func groupOptions(addr string) (options *redis.FailoverOptions, problem string) 
 	afterPassword := false
 	for option := range strings.SplitSeq(query, "&") {
 		switch problem := groupOptionProblem(base, option); {
-		case problem != "" && afterPassword && !isGroupOption(option): // may be the password's rest
-			return nil, "an option after the password is invalid; write an & in a password as" +
-				" %26; " + groupForm
+		case problem != "" && afterPassword && !isKnownOption(option): // may be the password's rest
+			return nil, "an option after the password is unknown; remove it, or, if it is a part of" +
+				" the password, write its & as %26; " + groupForm
 		case problem != "":
 			return nil, problem
 		}
@@ -84,10 +84,41 @@ func groupOptions(addr string) (options *redis.FailoverOptions, problem string) 
 	return options, ""
 }
 
+// isKnownOption reports whether go-redis or another library has an option, given as name=value.
+func isKnownOption(option string) bool {
+	name, _, hasValue := strings.Cut(option, "=")
+	return isGroupOption(option) || (hasValue && groupOptionRemedy(name) != "")
+}
+
+// groupOptionRemedy is optionRemedy for a group, which has two logins.
+func groupOptionRemedy(name string) string {
+	if !optionName.MatchString(name) {
+		return ""
+	}
+	switch strings.ToLower(strings.ReplaceAll(name, "_", "")) {
+	case "sentinelpassword", "sentinelpass", "sentinelauth", "sentinelusername", "sentineluser":
+		return "; write the sentinels' user and password before the host; " + groupForm
+	case "password", "passwd", "pass", "pwd", "auth", "username", "user":
+		return "; the servers' login is in the options username and password; " + groupForm
+	case "sentinel", "sentinels", "sentineladdrs", "addr", "addrs":
+		return "; repeat the option addr for each further sentinel; " + groupForm
+	case "mastername", "master", "servicename", "sentinelmasterid":
+		return "; the option master_name names the group; " + groupForm
+	case "database":
+		return "; the database number follows the host; " + groupForm
+	}
+	return optionRemedy(name)
+}
+
 // isGroupOption reports whether go-redis knows the name of an option, given as name=value.
 func isGroupOption(option string) bool {
 	name, _, _ := strings.Cut(option, "=")
-	_, err := redis.ParseFailoverURL("redis://host?" + name + "=")
+	return isOptionOf("redis://host", name)
+}
+
+// isOptionOf reports whether go-redis accepts an option of this name after base. Some need TLS.
+func isOptionOf(base, name string) bool {
+	_, err := redis.ParseFailoverURL(base + "?" + name + "=")
 	return optionName.MatchString(name) && (err == nil || name == "addr")
 }
 
@@ -124,16 +155,19 @@ func groupOptionProblem(base, option string) string {
 		return ""
 	case malformed != nil:
 		return "an option contains a ; or a stray %; write them as %3B and %25"
-	case isLogin(option):
+	case !isOptionOf(base, name) && groupOptionRemedy(name) != "":
+		return "unexpected option: " + name + groupOptionRemedy(name)
+	case isLogin(option) && !hidesOption(name, value):
 		return ""
 	case !optionName.MatchString(name), strings.Contains(value, "="): // a password may follow
 		return "the options are not separated by &; " + groupForm
+	case isOptionOf(base, name) && hidesOption(name, value):
+		return inOption(name, problemOptionInValue)
 	case name == "addr" && err != nil:
-		return "the option addr takes one host:port; repeat it for each further sentinel"
+		return "the option addr takes one host:port, as in addr=s2:26379; repeat it for each" +
+			" further sentinel"
 	case name == "addr":
 		return inOption(name, dialProblem(options.SentinelAddrs[1]))
-	case err != nil && name == "skip_verify" && !strings.HasPrefix(base, "rediss://"):
-		return "unexpected option: " + name + optionRemedy(name)
 	case err != nil && value == "": // the name may be a password
 		return "an option has no value; " + groupForm
 	case err != nil:
@@ -170,6 +204,12 @@ func sameGroup(a, b string) bool {
 		})
 	}
 	return groupA.MasterName == groupB.MasterName && slices.ContainsFunc(groupA.SentinelAddrs, inB)
+}
+
+// lacksPort reports whether the valid address of a group has no port for its first sentinel.
+func lacksPort(addr string) bool {
+	u, err := url.Parse(normalize(addr))
+	return err == nil && u.Port() == ""
 }
 
 // ShortName returns a display name without its options, except for the one that names a group.

@@ -17,6 +17,11 @@ func TestTheNameOfAGroupLacksOnlyTheLogins(t *testing.T) {
 			"rediss://s1:1/3?master_name=m&addr=s2:1"},
 		{"redis://s1:1?master_name=m&password=secret@secret:1/secret=&db=2",
 			"redis://s1:1?master_name=m&db=2"},
+		{"redis://s1:1?master_name=R%26D%3D1", "redis://s1:1?master_name=R%26D%3D1"},
+		{"redis://s1?master_name=m", "redis://s1?master_name=m"},
+		{"rediss://s1:1?master_name=m&skip_verify=true", "rediss://s1:1?master_name=m&skip_verify=true"},
+		{"redis://:a&amp;db=1@s1:1?master_name=m&password=a%26password%3Db%26amp%3Bdb%3D1",
+			"redis://s1:1?master_name=m"},
 		{"redis://s1:1?master_name=m&pass%77ord=secret", "redis://s1:1?master_name=m"},
 	} {
 		addr, want := c[0], c[1]
@@ -79,6 +84,34 @@ func TestErrorsOfAGroupsAddressNameTheMistake(t *testing.T) {
 		{group + "&password=secret&addr=s2", "takes one host:port"},
 		{group + "&password=secret&db=secret", "the option db"},
 		{group + "&password=secret&replica_only=true", "locks need the primary"},
+		{group + "%26password%3Dsecret", "percent-encoded"},
+		{group + "%2526password%253Dsecret", "percent-encoded"},
+		{group + "%26password=secret", "percent-encoded"},
+		{group + "%26addr%3Ds2:1", "percent-encoded"},
+		{group + "%26sentinel_password%3Dsecret", "master_name: its value contains a further option"},
+		{group + "%3Bpassword%3Dsecret", "master_name: its value contains a further option"},
+		{group + "&client_name=a%26password%3Dsecret", "percent-encoded"},
+		{group + "&username=a%26password%3Dsecret", "percent-encoded"},
+		{"redis://s1:1?master_name%3Dm%26password%3Dsecret", "percent-encoded"},
+		{"redis://s1%3Fmaster_name%3Dm%26password%3Dsecret", "percent-encoded"},
+		{"redis%3A%2F%2F%3Asecret%40s1%3A1%3Fmaster_name%3Dm", "percent-encoded"},
+		{group + "&amp;password=secret", "has &amp; between"},
+		{group + "&password=secret&amp;amp;db=1", "has &amp; between"},
+		{group + "&#38;password=secret", "has &#38; between"},
+		{group + `\u0026password=secret`, `has \u0026 between`},
+		{"redis://s1:1?addr=s2:1&amp;master_name=m", "has &amp; between"},
+		{group + "&password=secret&sentinel_password=secret", "sentinel_password; write the sentinels'"},
+		{group + "&password=secret&sentinelUsername=secret", "before the host"},
+		{group + "&password=secret&ssl=true", "ssl; remove it"},
+		{group + "&password=secret&socket_timeout=1", "is unknown; remove it"},
+		{group + "&pwd=secret", "the options username and password"},
+		{group + "&addr=s2", "addr=s2:26379"},
+		{"rediss-sentinel://:secret@s1:1/0", "write rediss://:sentinel-password"},
+		{"valkeys+sentinel://:secret@s1:1/0", "write rediss://:sentinel-password"},
+		{"sentinel+rediss://:secret@s1:1/0", "write rediss://:sentinel-password"},
+		{"redis+sentinels://:secret@s1:1/0", "rediss://"},
+		{"rediss://s1:1,s2:1?master_name=m", "write rediss://:sentinel-password"},
+		{"rediss://s1:1/m?master_name=m", "write rediss://host"},
 		{group + "&replica_only=true", "locks need the primary"},
 		{group + "&route_randomly=true", "locks need the primary"},
 		{group + "&route_by_latency=true", "locks need the primary"},
@@ -111,6 +144,20 @@ func TestTheDatabaseOfAGroupIsRead(t *testing.T) {
 	} {
 		if got := redisnode.DatabaseOf(addr); got != want {
 			t.Errorf("DatabaseOf(%q) = %q, want %q", addr, got, want)
+		}
+	}
+}
+
+func TestAGroupWithoutAPortIsWarnedOfTheUsualOne(t *testing.T) {
+	t.Parallel()
+	for addr, want := range map[string]bool{
+		"redis://s1?master_name=m":       true,
+		"redis://[::1]:/1?master_name=m": true,
+		"redis://s1:6379?master_name=m":  false,
+		"redis://s1":                     false,
+	} {
+		if got := fmt.Sprint(redisnode.AddrWarnings(addr)); strings.Contains(got, "26379") != want {
+			t.Errorf("%s: got %s, want a warning: %v", addr, got, want)
 		}
 	}
 }

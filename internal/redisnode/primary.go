@@ -77,6 +77,13 @@ func (w *primaryWatch) named(addr string) {
 	w.asking = false
 }
 
+// wasNamed reports whether a sentinel has ever named a primary.
+func (w *primaryWatch) wasNamed() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.addr != ""
+}
+
 // explain adds the primary to the error of a server that is silent or gone. It returns nil for any
 // other error, and if no sentinel has ever named a primary. If one has, the address and its scheme
 // are right, so the result has no advice about them.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 func TestOnlyAPrimaryThatTheSentinelsHaveJustNamedIsCalledDown(t *testing.T) {
@@ -48,6 +49,24 @@ func TestOnlyAPrimaryThatTheSentinelsHaveJustNamedIsCalledDown(t *testing.T) {
 		if !strings.Contains(text, addr) || !strings.Contains(text, c.says) ||
 			strings.Contains(text, "redis://") {
 			t.Errorf("%s: got %q, want %s, %q and no advice about TLS", c.name, text, addr, c.says)
+		}
+	}
+}
+
+func TestSilentSentinelsWithoutAPortGetTheUsualOne(t *testing.T) {
+	t.Parallel()
+	for addr, want := range map[string]int{
+		"redis://127.0.0.1?master_name=m":   1,
+		"redis://127.0.0.1:1?master_name=m": 0,
+	} {
+		node, err := Dial(addr, time.Second) // it does not connect
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer node.Close()
+		got := node.Explain(node.Explain(ErrTimeout))
+		if strings.Count(got.Error(), "26379") != want || !errors.Is(got, ErrTimeout) {
+			t.Errorf("%s: got %v, want a timeout that names 26379 %d times", addr, got, want)
 		}
 	}
 }

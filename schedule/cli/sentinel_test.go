@@ -205,6 +205,12 @@ func TestAnErrorNamesTheLoginOfAGroupThatFailed(t *testing.T) {
 	}
 }
 
+func TestAServerInThePlaceOfASentinelIsExplained(t *testing.T) {
+	s := newSentinelSite(t, 1)
+	addr := "redis://:" + serverPassword + "@" + s.startGroup("main", 0)[0].Addr()
+	s.await([]string{addr + "?master_name=main"}, "nodes", exitNoQuorum, "not a sentinel", "26379")
+}
+
 // The sentinels answer, so neither the address nor TLS is at fault.
 func TestAPrimaryThatIsDownIsNamed(t *testing.T) {
 	t.Parallel()
