@@ -145,4 +145,8 @@ func cutScheme(addr string) (scheme, rest string) {
 	return name + "://", rest
 }
 
-func isLetter(r rune) bool { return 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || r > 127 }
+func isLetter(r rune) bool {
+	lower := 'a' <= r && r <= 'z'
+	upper := 'A' <= r && r <= 'Z'
+	return lower || upper || r > 127
+}

@@ -66,7 +66,8 @@ func (p *addrParts) isConnectionString(addr string) bool {
 func (p *addrParts) hasIgnoredText(addr string) bool {
 	_, query, _ := strings.Cut(addr, "?")
 	_, err := url.ParseQuery(query)
-	return strings.Contains(addr, "#") || err != nil && strings.Contains(p.userinfo, "?")
+	hostInOption := err != nil && strings.Contains(p.userinfo, "?")
+	return strings.Contains(addr, "#") || hostInOption
 }
 
 const (
@@ -122,6 +123,7 @@ var bracketedHost = regexp.MustCompile(`^\[([[:xdigit:]]*:[[:xdigit:]]*:|[^\[\]]
 
 // hasListBracket reports whether an invalid address begins or ends a list such as [a:1,b:1].
 func hasListBracket(addr string) bool {
-	return strings.HasPrefix(addr, "[") && !bracketedHost.MatchString(addr) ||
-		strings.HasSuffix(addr, "]") && strings.Count(addr, "]") > strings.Count(addr, "[")
+	opensList := strings.HasPrefix(addr, "[") && !bracketedHost.MatchString(addr)
+	closesList := strings.HasSuffix(addr, "]") && strings.Count(addr, "]") > strings.Count(addr, "[")
+	return opensList || closesList
 }

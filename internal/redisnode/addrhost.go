@@ -95,8 +95,8 @@ func hostProblem(host string) string {
 		}
 	}
 	return invalidCharacter("a host", host, func(r rune) bool {
-		return unicode.IsLetter(r) || unicode.IsDigit(r) || unicode.IsMark(r) ||
-			strings.ContainsRune("-_.", r)
+		inWord := unicode.IsLetter(r) || unicode.IsDigit(r) || unicode.IsMark(r)
+		return inWord || strings.ContainsRune("-_.", r)
 	})
 }
 
@@ -109,8 +109,8 @@ func portProblem(port string) string {
 		return ""
 	}
 	return invalidCharacter("a port", port, func(r rune) bool {
-		return r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r)) ||
-			strings.ContainsRune("-_.+", r)
+		inASCIIWord := r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r))
+		return inASCIIWord || strings.ContainsRune("-_.+", r)
 	})
 }
 

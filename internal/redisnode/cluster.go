@@ -190,7 +190,8 @@ func (n *ClusterNode) Fresh() bool {
 	r := n.router
 	moved := r.moved.Load() && r.moved.Swap(false)
 	server := r.primary.Load()
-	return server != nil && server.Fresh() || moved
+	connected := server != nil && server.Fresh()
+	return connected || moved
 }
 
 // Connecting returns an error while the node is waiting for its first connection to the primary,

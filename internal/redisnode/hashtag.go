@@ -38,7 +38,8 @@ func EmptyTagNote(prefix string) string {
 func SuggestPrefix(prefix string) string {
 	tag := strings.Trim(prefix, "{}:")
 	unusual := func(r rune) bool {
-		return r > 127 || !isLetter(r) && !strings.ContainsRune("0123456789-_.:/", r)
+		plain := isLetter(r) || strings.ContainsRune("0123456789-_.:/", r)
+		return r > 127 || !plain
 	}
 	if tag == "" || len(tag) > 64 || strings.ContainsFunc(tag, unusual) {
 		tag = "myapp"

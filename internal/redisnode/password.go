@@ -89,7 +89,8 @@ func indexPassword(text, password string) int {
 		return strings.Index(text, password[:passwordStart])
 	}
 	isWordAt := func(i int) bool {
-		return i >= 0 && i < len(text) && (isLetter(rune(text[i])) || unicode.IsDigit(rune(text[i])))
+		inText := i >= 0 && i < len(text)
+		return inText && (isLetter(rune(text[i])) || unicode.IsDigit(rune(text[i])))
 	}
 	for i := 0; i < len(text) && password != ""; i++ {
 		if strings.HasPrefix(text[i:], password) && !isWordAt(i-1) && !isWordAt(i+len(password)) {

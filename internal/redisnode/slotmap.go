@@ -59,7 +59,9 @@ func parseMember(field any, origin string) (member redis.ClusterNode, ok bool) {
 	}
 	host, hostOK := parts[0].(string)
 	port, portOK := parts[1].(int64)
-	if !hostOK && parts[0] != nil || !portOK || port < 0 || port > 65535 {
+	validHost := hostOK || parts[0] == nil
+	validPort := portOK && port >= 0 && port <= 65535
+	if !validHost || !validPort {
 		return member, false
 	}
 	if len(parts) > 2 {
@@ -82,7 +84,8 @@ func memberAddr(host string, port int64, origin string) string {
 		originHost = "127.0.0.1"
 		originPort = "0"
 	}
-	if host == "" || isLoopback(host) && !isLoopback(originHost) {
+	remoteLoopback := isLoopback(host) && !isLoopback(originHost)
+	if host == "" || remoteLoopback {
 		host = originHost
 	}
 	if port == 0 {

@@ -34,7 +34,8 @@ func Text(text string) string {
 	var b strings.Builder
 	for len(text) > 0 {
 		r, size := utf8.DecodeRuneInString(text)
-		if part := text[:size]; r == utf8.RuneError && size == 1 || isUnprintable(r) {
+		invalidByte := r == utf8.RuneError && size == 1
+		if part := text[:size]; invalidByte || isUnprintable(r) {
 			quoted := strconv.Quote(part)
 			b.WriteString(quoted[1 : len(quoted)-1])
 		} else {
