@@ -32,7 +32,7 @@ func TestLivesOfARow(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				tables, _, _ := strings.Cut(guideSQL(t, "Bill each customer")[0], "INSERT")
 				tables += "CREATE TABLE periods (since timestamptz, until timestamptz)"
-				l := &life{shop: newShop(t, database, tables)}
+				l := &life{shop: newShop(t, database, tables), name: firstName}
 				defer l.close()
 				story := drawStory(seed, time.Now())
 				l.play(story)
@@ -55,6 +55,7 @@ const (
 	resume     act = "resume"
 	reschedule act = "reschedule"
 	raiseSince act = "raise since"
+	rename     act = "rename"
 	trigger    act = "trigger"
 	skip       act = "skip"
 	correct    act = "correct the last two invoices"
@@ -96,7 +97,7 @@ func drawStory(seed uint64, start time.Time) (story []event) {
 		if n == createAfter {
 			add([]act{signUp, beginTrial, backdate}[r.IntN(3)])
 			choices = append(choices, suspend, suspend, suspend, suspend, reschedule, reschedule,
-				trigger, raiseSince, skip, correct)
+				trigger, raiseSince, rename, skip, correct)
 		}
 		switch what := choices[r.IntN(len(choices))]; {
 		case slices.Contains(open, what):
@@ -140,11 +141,15 @@ func drawTime(r *rand.Rand, last time.Time) time.Time {
 	}[r.IntN(6)]
 }
 
-// A life is a shop with one customer, whose job is "bill".
+// firstName is the name of the customer's job, until it is renamed.
+const firstName = "bill"
+
+// A life is a shop with one customer.
 type life struct {
 	*shop
 	isBroken atomic.Bool // the job fails after its SQL
 
+	name              string
 	created, paidFrom time.Time
 	enabled           []span
 	edits             int
@@ -167,7 +172,7 @@ func (l *life) judge() {
 	for i, p := range l.enabled {
 		l.enabled[i].from = clock.Later(p.from, l.paidFrom)
 	}
-	if got, want := l.billed("bill"), join(l.enabled); !slices.Equal(got, want) {
+	if got, want := l.billed(l.name), join(l.enabled); !slices.Equal(got, want) {
 		l.Errorf("billed %v, want %v", got, want)
 	}
 	periods := l.spans("TABLE periods")
@@ -192,7 +197,7 @@ func (l *life) start(replicas int) {
 	}
 }
 
-// bill is the guide's job, but slow. It also records its period.
+// bill is the guide's job, but slow. Under its first name, it also records its period.
 func (l *life) bill(ctx context.Context, tick schedule.Tick) error {
 	clock.Sleep(ctx, billTakes)
 	if err := l.billCustomer(ctx, tick); err != nil {
@@ -200,6 +205,9 @@ func (l *life) bill(ctx context.Context, tick schedule.Tick) error {
 	}
 	if l.isBroken.Load() {
 		return os.ErrInvalid
+	}
+	if tick.Job != firstName {
+		return nil
 	}
 	_, err := sqlcheckpoint.Tx(ctx).ExecContext(ctx, "INSERT INTO periods VALUES ($1, $2)",
 		tick.Previous, tick.At)
@@ -215,10 +223,10 @@ func (l *life) applyToCustomer(what act) {
 	case backdate:
 		l.create(-40 * 24 * time.Hour)
 	case suspend:
-		l.run(l.suspend, "bill")
+		l.run(l.suspend, l.name)
 		l.enabled[len(l.enabled)-1].to = now
 	case resume:
-		l.run(l.resume, "bill")
+		l.run(l.resume, l.name)
 		l.enabled = append(l.enabled, span{from: now})
 	case reschedule:
 		l.edits++
@@ -227,12 +235,16 @@ func (l *life) applyToCustomer(what act) {
 	case raiseSince:
 		l.run("UPDATE customers SET since = now()")
 		l.mayHaveGap = true
+	case rename:
+		l.name += "+"
+		l.run("UPDATE customers SET job = $1", l.name)
+		l.run("UPDATE invoices SET job = $1", l.name)
 	case correct:
 		l.run(`UPDATE customers SET billed_until = least(billed_until,
 				(SELECT min(since) FROM (SELECT since FROM invoices ORDER BY since DESC LIMIT 2) last));
 			DELETE FROM invoices WHERE since >= (SELECT billed_until FROM customers)`)
 	case leave:
-		l.run(l.invoice, "bill", now)
+		l.run(l.invoice, l.name, now)
 		l.run("DELETE FROM customers")
 	}
 }
@@ -243,15 +255,15 @@ func (l *life) create(delay time.Duration) {
 	l.created = time.Now()
 	l.paidFrom = l.created.Add(delay)
 	l.enabled = []span{{from: l.paidFrom}}
-	l.run("INSERT INTO customers (job, crontab, billed_until) VALUES ('bill', '@every 10m', $1)",
-		l.paidFrom)
+	l.run("INSERT INTO customers (job, crontab, billed_until) VALUES ($1, '@every 10m', $2)",
+		l.name, l.paidFrom)
 }
 
 func (l *life) applyToService(what act) {
 	switch node := l.nodes.Node(0); what {
 	case trigger, skip:
 		if len(l.replicas) > 0 {
-			go l.replicas[0].request(what)
+			go l.replicas[0].request(what, l.name)
 		}
 		l.mayHaveGap = l.mayHaveGap || what == skip
 	case breakJob, fixJob:
@@ -280,10 +292,10 @@ func (l *life) applyToService(what act) {
 }
 
 // request calls Trigger or Skip, which fail during some faults.
-func (r replica) request(what act) {
+func (r replica) request(what act, job string) {
 	if what == trigger {
-		_, _ = schedule.Trigger(context.Background(), r.client, "bill")
+		_, _ = schedule.Trigger(context.Background(), r.client, job)
 	} else {
-		_ = r.Skip(context.Background(), "bill", time.Now())
+		_ = r.Skip(context.Background(), job, time.Now())
 	}
 }

@@ -113,6 +113,7 @@ func (u *upgrade) prepareV16() []func() {
 	must(u.T, u.replicas[0].Skip(u.Context(), "waived", time.Now()))
 	u.run(raise, "just raised")
 	u.run("UPDATE customers SET billed_until = NULL WHERE job = 'just came from v0.15.0'")
+	u.run("UPDATE invoices SET billed = NULL WHERE job = 'just came from v0.15.0'")
 	u.signUp(0, "new", "returned")
 	u.signUp(-time.Hour, "just backdated")
 	u.reload()
@@ -130,6 +131,9 @@ func (u *upgrade) prepareV16() []func() {
 			u.toggle("suspended", resume)
 			u.toggle("steady", u.suspend)
 			u.signUp(0, "came during the deploy")
+			time.Sleep(300 * time.Microsecond) // since is rounded down, and billed_until is not
+			u.run("INSERT INTO customers VALUES ('rounded', '@every 10m')")
+			u.tick()
 			u.turnToOld()
 			u.toggle("steady", u.resume)
 			u.turnToNew()
@@ -276,6 +280,10 @@ func (u *upgrade) tick() { time.Sleep(time.Until(lastTick().Add(tickInterval + 2
 // judge checks that each customer's enabled time is billed once, up to the next tick.
 func (u *upgrade) judge() {
 	u.tick()
+	const slivers = "SELECT since, until FROM invoices WHERE until - since <= '1 ms'"
+	if got := u.spans(slivers); got != nil {
+		u.Errorf("got invoices for %v, want none for a rounding error", got)
+	}
 	for job, times := range u.enabled {
 		var want []span
 		for pair := range slices.Chunk(append(times, lastTick()), 2) {
