@@ -47,3 +47,14 @@ func TestEveryRowOfALargeTableIsRefreshed(t *testing.T) {
 	}
 	t.Error("got no refresh of the last row within three minutes, want one")
 }
+
+func TestDeployDoesNotAnnounceAFinishedRow(t *testing.T) {
+	play(t, func(s *scene) {
+		r := s.at("03:00").replica(options{when: onceAt("01:00"), row: &Row{}})
+		stored, err := r.access.Engine.Jobs().ReadJob(s.Context(), "job")
+		s.must(err)
+		if stored.HasSchedule() {
+			s.Error("got a stored schedule, want none")
+		}
+	})
+}

@@ -96,3 +96,29 @@ func TestInterruptedRunIsReportedOnlyAfterTheQuarantine(t *testing.T) {
 		r.passUntil("01:03").want("lost 01:00")
 	})
 }
+
+func TestFinishedTickIsNotRepeatedAfterALoss(t *testing.T) {
+	play(t, func(s *scene) {
+		r := s.at("00:30").replica(repeatUnfinished)
+		s.at("01:00")
+		g := r.claim("01:00")
+		r.AttemptStarted(g.At, 1)
+		r.finish(g)
+		r.AttemptFinished(g.At)
+		s.restart(r, empty, 0, 1, 2)
+		r.passUntil("01:03").want()
+	})
+}
+
+// The nodes have lost the record of 01:00, so only the later tick shows whose run has the lock.
+func TestRunOfALaterTickDoesNotDelayTheReportAfterALoss(t *testing.T) {
+	play(t, func(s *scene) {
+		r := s.at("00:45").replica(options{})
+		s.at("01:00:30")
+		r.Claimed(at("01:00"), claim.ErrTickUndecided)
+		s.restart(r, empty, 0, 1, 2)
+		s.at("02:00")
+		r.claim("02:00")
+		r.scan().want("lost 01:00")
+	})
+}

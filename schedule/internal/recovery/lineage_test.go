@@ -77,3 +77,13 @@ func TestWaitingTickRunsUnlessTheNewOffsetReplacesIt(t *testing.T) {
 		})
 	}
 }
+
+func TestSuspendedRowDropsItsWaitingTick(t *testing.T) {
+	play(t, func(s *scene) {
+		r := s.at("00:30").replica(options{catchUp: catchUpOne, row: &Row{}})
+		s.at("01:05")
+		r.listWaiting("01:00")
+		s.at("01:10")
+		r.edit(options{catchUp: catchUpOne, row: &Row{Since: at("23:00")}}).scan().want()
+	})
+}

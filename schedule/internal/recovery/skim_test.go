@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule/internal/roster"
 )
@@ -75,6 +76,26 @@ func TestSkimLeadsToAScanOnlyIfATickNeedsOne(t *testing.T) {
 			if scanned := r.HasStoredSchedule(); scanned && row.want == nil {
 				s.Error("got a scan, want only skims")
 			}
+		})
+	}
+}
+
+// After a failure, the job stays for a day, so that an operator sees the alert.
+func TestSkimRetiresAFinishedJobOnlyAfterASuccess(t *testing.T) {
+	t.Parallel()
+	for outcome, want := range map[string][]string{
+		script.OutcomeOK:   {"retired"},
+		script.OutcomeFail: nil,
+	} {
+		playAs(t, outcome, func(s *scene) {
+			r := s.at("00:59:30").skimmer(options{when: onceAt("01:00")})
+			s.at("01:00")
+			g := r.claim("01:00")
+			g.RecordResult(outcome, time.Now(), time.Second, nil)
+			r.interrupt(g)
+			r.passUntil("02:02")
+			r.events = slices.Compact(r.events) // a real host removes the job at the first call
+			r.want(want...)
 		})
 	}
 }

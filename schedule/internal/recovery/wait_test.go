@@ -53,6 +53,17 @@ func TestLostRunDoesNotTurnAMissedTickIntoAWaitingOne(t *testing.T) {
 	})
 }
 
+func TestRunThatEndedBeforeAMissedTickDoesNotMakeItWait(t *testing.T) {
+	play(t, func(s *scene) {
+		r := s.at("00:30").replica(options{wait: true})
+		g := r.runNow()
+		s.at("00:59")
+		r.finish(g)
+		s.at("01:05")
+		r.scan().want("missed 01:00")
+	})
+}
+
 // The nodes have found the tick due, while the replica's clock still shows 00:59:59.
 func TestWaitingTickStartsAtOnceOnAReplicaWhoseClockLags(t *testing.T) {
 	play(t, func(s *scene) {
