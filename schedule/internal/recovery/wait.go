@@ -62,7 +62,7 @@ func (j *Job) metRun(r ledger.Snapshot, history func() ledger.JobHistory, t past
 // Nothing shows how long a lost run has lasted. So one that began at 02:00:10 does not turn a
 // missed 02:00 into a waiting tick.
 func (t pastTick) wasDueDuring(run ledger.TickStatus) bool {
-	beganInTime := clock.Later(run.At, run.Began).Before(t.cutoff)
+	beganInTime := clock.Later(run.At, run.Began).Before(t.onTimeUntil)
 	if run.At.UnixMilli() == t.ID() || !beganInTime {
 		return false
 	}

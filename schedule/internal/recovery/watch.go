@@ -64,8 +64,8 @@ func (j *Job) watchJitter() time.Duration {
 	return rand.N(lostWatchJitter)
 }
 
-// watchesStarts reports whether ticks are checked before their cutoff. That needs runs that start
-// at the scheduled time and promise a result.
+// watchesStarts reports whether ticks are checked before their onTimeUntil. That needs runs that
+// start at the scheduled time and promise a result.
 func (j *Job) watchesStarts() bool {
 	if j.policy.attempts > 1 {
 		return true
