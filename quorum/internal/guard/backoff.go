@@ -142,7 +142,8 @@ func (b *backoff) keyErr(key string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	q, now := &b.quarantine, b.now().Mono
-	if now >= q.until || q.keys[key] && b.info.invalidateIfReconnected() {
+	expired := now >= q.until
+	if expired || (q.keys[key] && b.info.invalidateIfReconnected()) {
 		*q = quarantineBackoff{}
 	}
 	b.quarantined.Store(q.keys != nil)

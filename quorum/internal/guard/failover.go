@@ -32,7 +32,7 @@ func (g *Guard) overlap() time.Duration {
 func (g *Guard) minReplicasWarning(server serverState) string {
 	details := server.backups.withoutBackups(server.details)
 	redialer, ok := g.node.(redisnode.Redialer)
-	failsOver := details.FollowsSlot || ok && !redialer.HasPlainAddress()
+	failsOver := details.FollowsSlot || (ok && !redialer.HasPlainAddress())
 	hasReplicas := details.Replicas > 0 || g.replicas.servers > 1 // also those that are away
 	if failsOver && hasReplicas && details.Role == "master" && details.MinReplicas == 0 {
 		return warnNoMinReplicas

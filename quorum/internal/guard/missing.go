@@ -114,8 +114,8 @@ func (g *Guard) reportStop(stop *missingReplicasError) {
 	last, now := &g.reportedReplicas, g.now()
 	changed := last.stop == nil || last.stop.Remedy() != stop.Remedy()
 	// A pool can reach a replaced primary and its successor in turn.
-	due := changed && !stop.replaced || last.stopAt.IsZero() ||
-		now.Since(last.stopAt) >= stopReportInterval
+	dueAtOnce := changed && !stop.replaced
+	due := dueAtOnce || last.stopAt.IsZero() || now.Since(last.stopAt) >= stopReportInterval
 	if due {
 		last.stop = stop
 		last.stopAt = now

@@ -33,7 +33,7 @@ func (g *Guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) err
 			retry = append(retry, i)
 		case script.Quarantined:
 			reply, err := script.ParseAcquire(c.Reply)
-			inFuture = inFuture || err == nil && reply.Since > reply.Time
+			inFuture = inFuture || (err == nil && reply.Since > reply.Time)
 		}
 	}
 	if len(retry) == 0 && !inFuture {
@@ -69,7 +69,8 @@ func (g *Guard) retryCalls(
 	err := g.execGuarded(ctx, &subset, id)
 	for k, i := range indexes {
 		// A void call has set its key. It stays void unless it wins a vote.
-		if !batch.Calls[i].Void || err == nil && succeeded(&subset.Calls[k]) {
+		wonVote := err == nil && succeeded(&subset.Calls[k])
+		if !batch.Calls[i].Void || wonVote {
 			batch.Calls[i] = subset.Calls[k]
 		}
 	}
