@@ -33,6 +33,8 @@ const maxSinceLag = 5 * time.Second
 // enabledAt returns the Since with which the row has returned, if its next period starts there.
 // Otherwise it returns zero.
 func (p plan) enabledAt(c Checkpoint) time.Time {
+	// What the replica has seen comes first. If the row returned at 11:30 and has since got a Since
+	// of 15:00, its period still starts at 11:30.
 	at := p.enabled
 	if at.IsZero() && p.wasRenewedLate(c) {
 		at = wholeMs(p.since)
@@ -48,8 +50,8 @@ func (p plan) enabledAt(c Checkpoint) time.Time {
 // edit that this replica has not seen would leave a gap.
 func (p plan) wasRenewedLate(c Checkpoint) bool {
 	// A replica that saw the edit knows whether the row had stopped; see Job.inherit. Suppose that
-	// the row is renewed at 09:45, with a tick every ten minutes. The checkpoint suggests that 09:10
-	// has passed without a tick, but the row was never absent.
+	// the row is renewed at 09:45, with a tick every ten minutes. The checkpoint suggests that
+	// 09:10 has passed without a tick, but the row was never absent.
 	if sawEdit := p.former != nil; sawEdit {
 		return false
 	}
@@ -63,8 +65,7 @@ func (p plan) wasRenewedLate(c Checkpoint) bool {
 // keeps that tick. A tick that WithSpread still delays when the row returns is kept too.
 func (p plan) runsTickBeforeGap(c Checkpoint, enabled time.Time) bool {
 	first := p.oldestAfter(c, c.Done)
-	isOwed := !first.Before(c.Next)
-	if !isOwed || !first.Before(enabled) {
+	if !first.Before(enabled) {
 		return false
 	}
 	// There is one exception. Suppose that the row is disabled at 09:50, and that WithSpread delays
@@ -81,6 +82,8 @@ func (p plan) firstLapsed(c Checkpoint) time.Time {
 	if !hadEnded || p.spec.IsOneTime() {
 		return gocronx.Never
 	}
+	// The row may have a Since of 11:30 and a WithStopAt of 11:45. It then still has no tick, and
+	// the replica must not log that it is enabled again.
 	if isRenewed := p.oldestAfter(c, c.Done).Before(gocronx.Never); !isRenewed {
 		return gocronx.Never
 	}
@@ -100,6 +103,8 @@ func (p plan) wasAbsent(c Checkpoint, read ledger.Snapshot, description string, 
 	if reported.After(p.since) {
 		return false
 	}
+	// The replica's own evidence needs no confirmation, which the nodes could not give after a
+	// wipe.
 	if seen {
 		return true
 	}
@@ -143,15 +148,15 @@ func (p plan) showsPresence(c Checkpoint, read ledger.Snapshot, reported time.Ti
 	// A row that is paused at 09:30 has no later runs, just like one that is disabled. But a pause
 	// must only delay its ticks.
 	isPaused := read.Pause().Pause().InForce()
-	// While the database is down, a row has no runs either. But replicas keep repeating their report,
-	// so a report of 11:29 shows that the row was present up to its Since.
+	// While the database is down, a row has no runs either. But replicas keep repeating their
+	// report, so a report of 11:29 shows that the row was present up to its Since.
 	wasJustReported := p.since.Sub(reported) <= 2*ledger.ReportInterval
 	if isPaused || wasJustReported {
 		return true
 	}
 	// A run at 11:00, as by a replica without WithExactlyOnce, shows that the row was present. The
-	// run of 09:00 does not, because the row ran before its absence too. Neither does a failure: the
-	// tick of 10:00 may have failed until the row was disabled at 10:30.
+	// run of 09:00 does not, because the row ran before its absence too. Neither does a failure:
+	// the tick of 10:00 may have failed until the row was disabled at 10:30.
 	return slices.ContainsFunc(read.Runs().All, func(r ledger.Run) bool {
 		return r.At.After(c.Done) && r.Status != ledger.StatusFailed
 	})

@@ -24,6 +24,7 @@ func (a *alarm) start(
 ) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	// A job can be removed while the Scheduler starts, so that stop comes first.
 	if a.timer != nil || a.stopped {
 		return
 	}
@@ -33,6 +34,7 @@ func (a *alarm) start(
 		wait := clock.Until(step(ctx))
 		a.mu.Lock()
 		defer a.mu.Unlock()
+		// A ring during the call may announce a change that the call has missed, such as a Skip.
 		if a.rung || wait < 0 {
 			a.rung = false
 			wait = 0

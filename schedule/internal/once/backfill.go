@@ -36,17 +36,30 @@ import (
 
 // splitsPeriod reports whether an operator has asked for whole periods, but Done is no scheduled
 // time. The first period then starts at periodStart.
+//
+// Suppose that the hourly job is lowered to 10:20. The operator deletes the result of 11:00, which
+// covered the time from 10:00. A period from 10:20 would leave out 20 minutes.
 func (p plan) splitsPeriod(c Checkpoint) bool {
-	return c.requestsWholePeriods() && p.isBackfilling(c) && !p.spec.IsOneTime() &&
-		!p.spec.Has(c.Done)
+	// A row that returns with a Since of 11:00 has the form of a request, but is no backfill. A
+	// whole period would bill the last hour of its absence.
+	if !c.requestsWholePeriods() || !p.isBackfilling(c) {
+		return false
+	}
+	// If Done is 10:00, the period starts there, and the tick needs no read of the history.
+	return !p.spec.IsOneTime() && !p.spec.Has(c.Done)
 }
 
-// periodStart returns the start of the period that contains t.
+// periodStart returns the start of the period that contains t. For a t of 10:20, that is usually
+// 10:00. It is 10:10 if the row's Since is 10:10, or if a run has ended a period then. That can be
+// a manual run, or a tick of a former schedule.
 func (p plan) periodStart(t time.Time, runs []ledger.Run) time.Time {
 	start := p.lastTime(t)
 	for _, r := range slices.Backward(runs) {
-		if r.HasCheckpoint && r.Status == ledger.StatusDone && !r.At.After(t) && !r.At.Before(start) {
-			return r.At // it may be a manual run, or a tick of a former schedule
+		// A run that failed, or that had no checkpoint, has covered no time.
+		endedPeriod := r.HasCheckpoint && r.Status == ledger.StatusDone
+		// If Skip gave up the tick of 10:00, the run of 09:00 must not bring its period back.
+		if endedPeriod && !r.At.After(t) && !r.At.Before(start) {
+			return r.At
 		}
 	}
 	if start.IsZero() {
@@ -64,15 +77,21 @@ func (p plan) resumesAt(c Checkpoint) time.Time {
 }
 
 // sinceLimitsBackfill reports whether a requested backfill starts at the row's Since instead of
-// Done, because the row may not have existed before.
+// Done. Suppose that a row was created at 09:30, and is backfilled from 06:00. A period from 06:00
+// would cover hours in which the row did not exist.
 func (p plan) sinceLimitsBackfill(c Checkpoint) bool {
 	switch {
 	case !c.isSetByOperator():
+		// The row is done through 06:00 by its own commit, so the Since of 09:30 can be an edit's.
 		return false
 	case c.requestsExactStart():
-		return false // a period of the row has ended at Done, so a later Since counts as an edit's
+		// The operator says that a period of the row has ended at 06:00. So the row existed then.
+		return false
 	case p.spec.Has(c.Next):
-		return false // a former Since on a tick only looks like a request
+		// A row that was created with a Since of 06:00 starts with a Done of 05:59:59.999, and a
+		// Next of 06:00. That only looks like a request, and an edit at 09:30 must leave no gap.
+		return false
 	}
+	// A Since of 06:30 leaves out no tick, so the period of 07:00 stays whole.
 	return p.original().holdsBackTick(c.Done)
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
+// This file makes the transaction of a run. The examples are about an hourly job.
+
 // A Run is a run that this replica has claimed.
 type Run struct {
 	At            time.Time
@@ -26,6 +28,9 @@ func (r Run) isRequest() bool { return r.Manual || r.Rerun }
 
 // Call calls r.Work in a transaction that moves the checkpoint to the run's tick. It returns nil
 // only if that tick has committed.
+//
+// An error of the Store does not prove a rollback. So after an error, the stored checkpoint
+// decides.
 func (j *Job) Call(ctx context.Context, r Run) error {
 	isFirst := j.neverCalled.Swap(0) == r.At.UnixMilli() || r.Manual
 	var failed atomic.Bool
@@ -41,11 +46,17 @@ func (j *Job) Call(ctx context.Context, r Run) error {
 	}
 	switch {
 	case err == nil:
-	case !called && isFirst && !r.Rerun: // so a commit of this tick is another service's
+	case !called && isFirst && !r.Rerun:
+		// No replica of this service has called the job for 10:00. If the checkpoint shows 10:00
+		// all the same, another service shares the table, and its commit must not count as this
+		// run's success. In a later attempt or a rerun, that commit can be the late one of an
+		// earlier attempt.
 		return fmt.Errorf("%s%w", ledger.NotStarted, err)
 	case !stored.Done.Equal(r.At):
 		return err
-	case failed.Load(): // after a statement that commits, such as TRUNCATE on MySQL
+	case failed.Load():
+		// The job has failed after a statement that commits, such as TRUNCATE on MySQL. The tick
+		// cannot run again, but it is no success.
 		return fmt.Errorf("%s%w", ledger.NotRepeated, err)
 	case called: // the answer to COMMIT was lost, or the job has committed by itself
 		j.warn("schedule: tick has committed in spite of an error, and is not repeated",
@@ -56,10 +67,16 @@ func (j *Job) Call(ctx context.Context, r Run) error {
 
 // commitWithRetry commits a run, and tries once more if the copy was out of date. After a failure
 // it returns the stored checkpoint, if it can load that.
+//
+// For example, an operator raises Done to 09:30. This replica's first transaction for
+// 10:00 then finds another checkpoint, and the second covers the time from 09:30. There is no third
+// try, so that a checkpoint that keeps changing cannot hold the run's slot and lock.
 func (j *Job) commitWithRetry(
 	ctx context.Context, r Run,
 ) (called bool, stored Checkpoint, err error) {
 	if r.isRequest() {
+		// The loop has not prepared this run, so the copy may be old. The loop may also be asleep
+		// in a backoff, and should start the next owed tick as soon as a rerun has committed.
 		ctx = WithPurpose(ctx, ForRequest)
 		defer j.alarm.ring()
 		if _, err := j.load(ctx); err != nil {
@@ -77,7 +94,8 @@ func (j *Job) commitWithRetry(
 		}
 		switch {
 		case err == errBlocked && r.Manual && j.mayKeepWaiting(ctx, stored):
-			// The Store has no connection to spare, and each search for one delays other queries.
+			// The manual run now waits for its turn like a tick. The Store has no connection to
+			// spare, and each further search for one would delay other queries.
 			ctx = WithPurpose(ctx, ForTick)
 		case called || retried || stored.equal(from):
 			return called, stored, err
@@ -87,9 +105,11 @@ func (j *Job) commitWithRetry(
 	}
 }
 
-// mayKeepWaiting reports whether a manual run whose transaction has not begun tries again. Unlike a
-// tick, it has no later attempt. But Shutdown waits for it, and its run lock keeps the job's next
-// tick from all replicas. So it gives way to both, and that tick covers its period.
+// mayKeepWaiting reports whether a manual run whose transaction has not begun tries again.
+//
+// A manual run has no later attempt, so one of 09:30 keeps waiting for a connection. It gives up at
+// 10:00, because its run lock would keep all replicas from running that tick. The tick then covers
+// the manual run's period. The manual run also gives up at Shutdown, which would wait for it.
 func (j *Job) mayKeepWaiting(ctx context.Context, c Checkpoint) bool {
 	p := j.plan()
 	isShuttingDown := j.driver.config.Claims.Err() != nil
@@ -149,29 +169,59 @@ func (j *Job) CheckRequest(ctx context.Context, at time.Time, manual bool) error
 
 // admit returns where the period of a run starts, or why the run may not move the checkpoint.
 func (j *Job) admit(p plan, c Checkpoint, r Run) (previous time.Time, err error) {
-	previous, hasJob := p.previous(c), j.config.Host.HasJob
-	if r.Manual && !r.At.After(previous) && !p.dropsTicks(c) && p.enabledAt(c).IsZero() &&
-		!hasJob(p.isOldName) {
-		previous = p.ended(c) // the time before WithStartAt belongs to no other job
-	}
 	switch oldest, allowed := p.oldest(c), p.allows(c, r.At, r.Manual); {
 	case !allowed && oldest.After(r.At) && r.At.After(c.Done):
-		err = errors.New("schedule: not run: an edit of the job has removed this tick")
+		// The tick of 10:00 has failed, and the job was then moved to 10:30. Done is still 09:00.
+		return previous, errors.New("schedule: not run: an edit of the job has removed this tick")
 	case !allowed && oldest.After(r.At):
-		err = errors.New("schedule: not run: the job's checkpoint has passed this tick")
+		return previous, errors.New("schedule: not run: the job's checkpoint has passed this tick")
 	case !allowed:
-		err = fmt.Errorf("schedule: not run: the tick at %s must first commit, or be given up",
+		return previous, fmt.Errorf(
+			"schedule: not run: the tick at %s must first commit, or be given up",
 			oldest.Format(claim.TimeLayout))
-	case r.Manual && !r.At.After(previous):
-		err = fmt.Errorf("schedule: not run: by Since or WithStartAt, the next period starts at %s",
-			previous.Format(claim.TimeLayout))
-	case r.Manual && p.leavesRest(c.Done) && hasJob(p.isNewName):
+	case r.Manual:
+		return j.admitManual(p, c, r.At)
+	}
+	return p.previous(c), nil
+}
+
+// admitManual is the rest of admit for a manual run, which follows Done and overtakes no tick.
+func (j *Job) admitManual(p plan, c Checkpoint, at time.Time) (previous time.Time, err error) {
+	previous = p.previous(c)
+	if !at.After(previous) {
+		if !j.ownsTimeBeforeStart(p, c) {
+			return previous, fmt.Errorf(
+				"schedule: not run: by Since or WithStartAt, the next period starts at %s",
+				previous.Format(claim.TimeLayout))
+		}
+		previous = p.ended(c)
+	}
+	switch {
+	case p.leavesRest(c.Done) && j.config.Host.HasJob(p.isNewName):
 		err = errors.New("schedule: not run: another job starts at WithStopAt, as in a rename, and" +
 			" covers this period; if it is unrelated, set WithStopAt a second later")
-	case r.Manual && p.isPassed(r.At): // as Done, its time would mean that state
+	case p.isPassed(at):
+		// A Done of 10:00:00.001 means that 10:00 was passed without a commit. The next period
+		// would start at 10:00, and overlap this one.
 		err = errors.New("schedule: not run: a tick is only a millisecond earlier; try again")
 	}
 	return previous, err
+}
+
+// ownsTimeBeforeStart reports whether a manual run may cover time that precedes the job's next
+// period. A new job with a WithStartAt of 12:00 may be triggered at 09:30, unless that time is
+// given up or belongs to another job.
+func (j *Job) ownsTimeBeforeStart(p plan, c Checkpoint) bool {
+	// The job has owed the tick of 09:00, and WithStartAt has given that up with its period.
+	if p.dropsTicks(c) {
+		return false
+	}
+	// The row was disabled, and returns only at a Since of 09:45. The run would bill its absence.
+	if !p.enabledAt(c).IsZero() {
+		return false
+	}
+	// In a rename, the old name covers the time until 11:00.
+	return !j.config.Host.HasJob(p.isOldName)
 }
 
 // logDrop logs what Since or WithStartAt gives up before a period. That precedes the commit, which
@@ -179,6 +229,8 @@ func (j *Job) admit(p plan, c Checkpoint, r Run) (previous time.Time, err error)
 func (j *Job) logDrop(ctx context.Context, p plan, c Checkpoint, previous time.Time) {
 	switch ended := p.ended(c); {
 	case p.dropsTicks(c) && (previous.After(ended) || !p.isBackfilling(c)):
+		// Owed ticks are left out, even if the period of a new schedule covers their time. But the
+		// Next of a backfill from 09:00 is no tick, so a WithStartAt of 09:30 leaves out nothing.
 		j.warnOfDrop(c.Next, ended, previous)
 	case previous.After(ended) && j.mayHaveRun(ctx, ended):
 		j.logGap("WithStartAt", ended, previous)
@@ -189,8 +241,11 @@ func (j *Job) logDrop(ctx context.Context, p plan, c Checkpoint, previous time.T
 // period is no gap: after a rename, the old name has covered it.
 func (j *Job) mayHaveRun(ctx context.Context, through time.Time) bool {
 	read, _ := j.driver.config.Access.Engine.Jobs().ReadJob(ctx, j.name)
-	runs := read.Runs().All
-	return !read.Answered() || len(runs) > 0 && !runs[0].At.After(through)
+	if !read.Answered() {
+		return true // a needless line in the log is better than a gap without one
+	}
+	runs := read.Runs().All // empty if Redis has lost its data since this run's claim
+	return len(runs) > 0 && !runs[0].At.After(through)
 }
 
 // gapAdvice names the remedy for a gap. A backfill would also run all later ticks.

@@ -50,11 +50,14 @@ func (c Checkpoint) equal(other Checkpoint) bool {
 // through returns the checkpoint of a job that is done through t.
 func (p plan) through(t time.Time) Checkpoint { return Checkpoint{wholeMs(t), p.after(t)} }
 
-// showsCommit reports whether Done is a tick that has committed.
+// showsCommit reports whether Done is a tick that has committed. After Skip or an operator's edit,
+// no run explains Done. A replica that looked for that run would suspect another service.
 func (p plan) showsCommit(c Checkpoint) bool { return p.isTick(c.Done) && !c.isSetByOperator() }
 
-// past returns the checkpoint of a job whose next period starts at t, without a commit. Its Done is
-// no tick, so that a replica stores a tick as Done only if that tick has committed.
+// past returns the checkpoint of a job whose next period starts at t, without a commit.
+//
+// If Skip gives up the tick of 10:00, Done becomes 10:00:00.001. With a Done of 10:00, replicas
+// would take the tick for committed, and record its failed run as a success.
 func (p plan) past(t time.Time) Checkpoint {
 	c := p.through(t)
 	if done := c.Done.Add(passedOffset); p.isPassed(done) {
@@ -82,7 +85,7 @@ func (p plan) ended(c Checkpoint) time.Time {
 }
 
 // startingAt returns a checkpoint with the ticks of c, whose next period starts at t. It returns c
-// if t is zero.
+// if t is zero. Done stays before Next, so that a tick at t is still owed.
 func (p plan) startingAt(c Checkpoint, t time.Time) Checkpoint {
 	if !t.IsZero() {
 		c.Done = p.past(clock.Earlier(t, c.Next.Add(-ms))).Done
@@ -110,13 +113,18 @@ func (c Checkpoint) isInverted() bool { return c.Next.Before(c.Done) }
 
 // isBackfilling reports whether a backfill is requested or in progress.
 func (p plan) isBackfilling(c Checkpoint) bool {
-	startsAtSince := wholeMs(p.since).Equal(c.Done.Add(ms)) // see hasReached
+	// A row with a Since of 10:00 starts with a Done of 09:59:59.999, and a Next of 10:00. Taking
+	// that for a backfill would repeat a tick that has run without a checkpoint.
+	startsAtSince := wholeMs(p.since).Equal(c.Done.Add(ms))
 	return !c.isInverted() && c.Next.Sub(c.Done) <= inProgressOffset && !startsAtSince
 }
 
 // keepBackfill returns the checkpoint to store for a move. It marks the target as a backfill in
 // progress if the move is part of a backfill and another tick is due. The same ticks are owed as
 // with the usual Next, but all replicas can see the backfill, also after a restart.
+//
+// Suppose that 11:00 and 12:00 ran without a checkpoint, and are backfilled. If the commit of 11:00
+// stored the usual Next, replicas would find the old run of 12:00, and move past that tick.
 func (p plan) keepBackfill(from, to Checkpoint, now time.Time) Checkpoint {
 	if p.isBackfilling(from) && !p.due(to.Next).After(now) {
 		to.Next = clock.Earlier(to.Next, to.Done.Add(inProgressOffset))

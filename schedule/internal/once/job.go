@@ -88,6 +88,8 @@ func (d *Driver) NewJob(config JobConfig, origin Origin) *Job {
 	switch {
 	case config.Since.IsZero():
 	case !j.absent.IsZero() && j.absent.Sub(config.Since) < maxSinceLag:
+		// A load at 11:00 lacked the row, and the row now has a Since of 11:30. If that Since were
+		// 10:30, the absence might have followed an edit; checkAbsence decides that.
 		j.setEnabled(config.Since)
 	case origin.Edited != nil:
 		j.inherit(origin.Edited)
@@ -95,25 +97,35 @@ func (d *Driver) NewJob(config JobConfig, origin Origin) *Job {
 	return j
 }
 
-// inherit takes over what the row's job knew before an edit.
+// inherit takes over what the row's job knew before an edit. In the examples, the edit gives an
+// hourly row a Since of 11:30.
 func (j *Job) inherit(old *Job) {
 	p := old.plan()
 	since := j.config.Since
 	now := j.now()
 	switch stop := p.stop(); {
 	case !stop.IsZero() && stop.Before(since) && !j.config.Spec.HasEnded(since):
-		j.setEnabled(since) // a row that has ended counts as absent
+		// The row stopped at 10:30, and is renewed. It counts as absent in between. It was never
+		// absent if it was to stop at 11:45, and it has not returned if the edit leaves it stopped.
+		j.setEnabled(since)
 	case p.enabled.After(now):
+		// The row was to return at a Since in the future, which the edit corrects.
 		j.setEnabled(since)
 	case !p.enabled.IsZero():
+		// The row returned at 11:10, but its checkpoint has not moved yet, as while the database is
+		// down. Its next period must still start at 11:10.
 		j.setEnabled(clock.Earlier(p.enabled, since))
 	}
-	// A Since in the future suspends the row's ticks, and an earlier one drops none.
+	// The former plan keeps the ticks before Since that both schedules have. That would be wrong
+	// for a Since of tomorrow, which suspends the row until then. If an operator lowers Since for a
+	// backfill, the former plan would still limit the backfill to the old Since.
 	if since.Before(p.since) || isAhead(since, now) {
 		return
 	}
+	// The plans before the last edit matter only while one of their ticks is owed. Only a loaded
+	// checkpoint can rule that out.
 	if c, loaded := old.checkpoint(); loaded && !c.owesBefore(p.earliest()) {
-		p.former = nil // no tick of the schedules before it is owed
+		p.former = nil
 	}
 	j.former = &p
 }

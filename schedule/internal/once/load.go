@@ -10,10 +10,11 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 )
 
-// This file covers a Job's copy of its checkpoint.
+// This file covers a Job's copy of its checkpoint. The examples are about an hourly job.
 
-// historyPatience is how long the first checkpoint of a job waits for its history. Until it is
-// stored, a crash loses the job's ticks.
+// historyPatience is how long the first checkpoint of a job waits for its history. Without the
+// history, a job that gains the option cannot continue from its last tick. But until its checkpoint
+// is stored, a crash loses the job's ticks. So the job does not wait out an outage of Redis.
 const historyPatience = 30 * time.Second
 
 var errNoQuorum = errors.New("no answer from Redis")
@@ -39,11 +40,14 @@ func (j *Job) setCopy(c Checkpoint) {
 	j.copy = c
 	j.loaded = true
 	if since := j.enabled.Load(); since != nil && c.hasReached(*since) {
-		j.enabled.Store(nil) // from now on, an earlier checkpoint is a backfill
+		// The gap is stored. If an operator now lowers the checkpoint for a backfill, the replica
+		// must not move it forward to that Since again.
+		j.enabled.Store(nil)
 	}
 }
 
-// load reads the stored checkpoint into the copy, and warns if it is a surprise.
+// load reads the stored checkpoint into the copy, and warns if it is a surprise. Each load offers
+// the Store a checkpoint, which the Store inserts if the job has none.
 func (j *Job) load(ctx context.Context) (c Checkpoint, err error) {
 	if err := j.driver.loadFirstUse(ctx); err != nil {
 		return c, err
@@ -81,6 +85,7 @@ func (j *Job) noteChange(p plan, known, replacement, c Checkpoint) {
 	case c.equal(replacement):
 		j.warnOfLoss(p, known, c)
 	case c.Done.Before(known.Done) && !p.isInFuture(known, j.now()):
+		// Lowering a checkpoint that was in the future is the remedy, and gets no warning.
 		j.warnOf(movedBack, "done", c.Done, "last_known", known.Done)
 	case c.Done.After(known.Done) && p.showsCommit(c):
 		j.unexplained.Store(new(c.Done))
@@ -104,7 +109,9 @@ func (j *Job) update(known, c Checkpoint) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.loaded && !j.copy.equal(known) && j.copy.Done.After(c.Done) {
-		return // a commit has overtaken the load
+		// The load read 09:00, and the tick of 10:00 has committed before the answer arrived.
+		// Storing the answer would make that tick look owed.
+		return
 	}
 	j.setCopy(c)
 }
@@ -114,14 +121,22 @@ func (j *Job) update(known, c Checkpoint) {
 func (j *Job) checkAbsence(ctx context.Context, p plan, c Checkpoint) error {
 	seen := j.absent.After(c.Done)
 	if !seen && !j.absent.IsZero() {
-		j.enabled.Store(nil) // other replicas have had the row since then
+		// This replica's last load lacked the row at 08:30, but the row is done through 09:00. So
+		// other replicas have had it since then, and its Since may be an edit's.
+		j.enabled.Store(nil)
 	}
-	if j.present || j.enabled.Load() != nil || !c.owesBefore(p.earliest()) || p.isBackfilling(c) {
+	// A row that was invalid from 09:30 to 11:30 has no runs, so the nodes would take it for
+	// absent.
+	if j.present || j.enabled.Load() != nil {
+		return nil
+	}
+	// In a backfill, the operator has lowered the checkpoint. That is no absence.
+	if !c.owesBefore(p.earliest()) || p.isBackfilling(c) {
 		return nil
 	}
 	read, err := j.readHistory(ctx)
 	if err != nil || !read.Answered() {
-		return cmp.Or(err, errNoQuorum)
+		return cmp.Or(err, errNoQuorum) // going on without the evidence would bill an absence
 	}
 	if p.wasAbsent(c, read, j.config.Ticks.Recorder.Description(), seen) {
 		j.setEnabled(p.since)
@@ -132,12 +147,14 @@ func (j *Job) checkAbsence(ctx context.Context, p plan, c Checkpoint) error {
 // firstCheckpoint returns what to store if the job has no checkpoint yet. It may read the nodes.
 func (j *Job) firstCheckpoint(ctx context.Context, p plan) (Checkpoint, error) {
 	c, startsWhenStored := p.initial(), p.original().startsWhenStored()
+	// A row that this replica saw appear at 11:30 starts there, whatever it ran before its absence.
 	if err := j.driver.checkClock(p.added); err != nil || p.spec.IsOneTime() || !p.enabled.IsZero() {
 		return c, err
 	}
 	// Most jobs have committed their last tick, and a peek shows that at little cost.
 	last := p.lastTime(p.original().added.Add(-p.delay))
 	if !last.IsZero() && ledger.HasCheckpoint(j.peek(ctx, last).Owner) {
+		// If the checkpoint is gone at 09:20, the next period still starts at the tick of 09:00.
 		if startsWhenStored {
 			c = p.startingAt(c, last)
 		}
@@ -155,7 +172,9 @@ func (j *Job) firstCheckpoint(ctx context.Context, p plan) (Checkpoint, error) {
 	if last = p.lastPlainTick(read.Runs().All); last.IsZero() {
 		return c, nil
 	}
-	// The job gains the option. The ticks before its last one were run, or left out.
+	// The job gains the option, and its last tick was 09:00. It continues from there, or it would
+	// repeat all ticks since its Since. But a row that was absent from then until a Since of 11:30
+	// starts at 11:30.
 	if had := p.unbounded().through(last); had.owesBefore(p.earliest()) &&
 		p.wasAbsent(had, read, j.config.Ticks.Recorder.Description(), j.absent.After(last)) {
 		return c, nil
@@ -164,7 +183,10 @@ func (j *Job) firstCheckpoint(ctx context.Context, p plan) (Checkpoint, error) {
 }
 
 // assumeReported is called after a failed load. If the job has no copy yet, it takes the oldest
-// owed tick from the nodes. Otherwise a new replica would report less than the others have.
+// owed tick from the nodes.
+//
+// Suppose that the database has been down since 09:30, and a deploy follows at 11:30. Without this
+// estimate, the new replica would show no owed tick, although 10:00 and 11:00 are owed.
 func (j *Job) assumeReported(ctx context.Context) {
 	j.mu.Lock()
 	hasCopy := !j.copy.Next.IsZero()
@@ -174,7 +196,7 @@ func (j *Job) assumeReported(ctx context.Context) {
 	}
 	read, err := j.readHistory(ctx)
 	if err != nil || !read.Answered() {
-		return
+		return // the next failed load asks again
 	}
 	c := j.plan().initial()
 	if oldest := read.Owed().Oldest; !oldest.IsZero() {
@@ -197,7 +219,12 @@ func (j *Job) awaitsSince(ctx context.Context) bool {
 		return false
 	}
 	read, err := j.readHistory(ctx)
-	return err != nil || !read.Answered() || len(read.Runs().All) == 0 && read.Owed().Ticks == 0
+	if err != nil || !read.Answered() {
+		return true
+	}
+	// A row that has run or owes ticks is not new. Its checkpoint is loaded at once, so that the
+	// replica can warn of the ticks that the new Since leaves out.
+	return len(read.Runs().All) == 0 && read.Owed().Ticks == 0
 }
 
 // readHistory waits for the job's turn among the new jobs. It fails only if ctx ends first.

@@ -67,6 +67,7 @@ func (j *Job) Owed() Owed {
 	}
 	n.extend(p, now, MaxOwed)
 	owed := Owed{Oldest: oldest, Due: p.due(oldest), Ticks: n.ticks}
+	// The attempts and the problem may be those of a tick that has since committed.
 	if j.tried.at.Equal(oldest) {
 		owed.Attempts = j.tried.count
 		owed.RetryAt = j.tried.retryAt
@@ -89,7 +90,10 @@ func (j *Job) KnowsOwed() bool {
 }
 
 // WarnIfAbandoned warns if the job of a row that is gone owes ticks. It may block while it reads
-// the nodes, because the copy can lack a commit, such as that of a reminder that deletes its row.
+// the nodes.
+//
+// A reminder often deletes its own row. Other replicas then see the row vanish while their copies
+// still owe its tick. So the nodes decide, if they answer.
 func (j *Job) WarnIfAbandoned(ctx context.Context) {
 	owed := j.Owed()
 	if owed.Ticks == 0 {
@@ -103,9 +107,10 @@ func (j *Job) WarnIfAbandoned(ctx context.Context) {
 		stored := read.Owed()
 		owed.Oldest = stored.Oldest
 		owed.Ticks = stored.Ticks
-		if first := read.Runs().Find(owed.Oldest); owed.Ticks == 1 &&
-			first.Status != ledger.StatusFailed && !first.Began.IsZero() {
-			return // that run may still commit
+		// The only owed tick has a run that may still commit.
+		first := read.Runs().Find(owed.Oldest)
+		if owed.Ticks == 1 && first.Status != ledger.StatusFailed && !first.Began.IsZero() {
+			return
 		}
 	}
 	if owed.Ticks > 0 {

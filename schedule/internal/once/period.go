@@ -35,8 +35,8 @@ func (p plan) lastTime(t time.Time) time.Time {
 
 // initial returns the checkpoint of a new job.
 func (p plan) initial() Checkpoint {
-	// A row can be edited before its first checkpoint is stored, as while the database is down. If it
-	// was created at 09:10 and edited at 09:30, its first period must still start at 09:10.
+	// A row can be edited before its first checkpoint is stored, as while the database is down. If
+	// it was created at 09:10 and edited at 09:30, its first period must still start at 09:10.
 	if p.former != nil {
 		return p.former.initial()
 	}
@@ -47,8 +47,9 @@ func (p plan) initial() Checkpoint {
 	case p.since.After(c.Done):
 		return p.startingAt(c, p.since)
 	}
-	// The job has only WithStartAt, or its Since is further back than a new job reaches (plan.start).
-	// A Since of last month must not put the ticks that are too old into the first period.
+	// The job has only WithStartAt, or its Since is further back than a new job reaches
+	// (plan.start). A Since of last month must not put the ticks that are too old into the first
+	// period.
 	return p.startingAt(c, clock.Later(p.since, p.lastTime(c.Done)))
 }
 
@@ -63,16 +64,16 @@ func (p plan) continuing(c Checkpoint, runs []ledger.Run) Checkpoint {
 	for _, r := range slices.Backward(runs) {
 		switch at := p.scheduledTime(r); {
 		case at.After(c.Done):
-			// This replica got the job at 09:59, and an old replica has since run the tick of 10:00.
-			// facts.ranPlain deals with that run. Starting at it would put Done just before Next,
-			// which requests a backfill, and the tick would run twice.
+			// This replica got the job at 09:59, and an old replica has since run the tick of
+			// 10:00. facts.ranPlain deals with that run. Starting at it would put Done just before
+			// Next, which requests a backfill, and the tick would run twice.
 		case r.HasCheckpoint:
-			// The job ran at 09:00, was retired, and returns at 12:30. Deleting its checkpoint has given
-			// up the ticks in between, so its period starts at 12:00 instead of 09:00.
+			// The job ran at 09:00, was retired, and returns at 12:30. Deleting its checkpoint has
+			// given up the ticks in between, so its period starts at 12:00 instead of 09:00.
 			return p.startingAt(c, clock.Later(at, p.lastTime(c.Done)))
 		case !r.Manual:
-			// The job gains WithExactlyOnce, and continues from its tick of 09:00. A plain manual run at
-			// 09:20 had no period, so starting there would leave out 20 minutes.
+			// The job gains WithExactlyOnce, and continues from its tick of 09:00. A plain manual
+			// run at 09:20 had no period, so starting there would leave out 20 minutes.
 			return p.startingAt(c, at)
 		}
 	}
@@ -86,12 +87,14 @@ func (p plan) lastPlainTick(runs []ledger.Run) time.Time {
 	for _, r := range slices.Backward(runs) {
 		switch at := p.scheduledTime(r); {
 		case r.HasCheckpoint, at.Before(p.spec.Bounds.StartAt):
+			// The job has had a checkpoint, so it does not gain the option. Or it last ran at
+			// 09:00, and its WithStartAt of 12:00 gives up the time in between.
 			return time.Time{}
 		case r.Manual:
 			// It had no period; see continuing.
 		case r.Status == ledger.StatusMissed:
-			// The job ran at 09:00, and no replica was up at 10:00. Continuing from 10:00 would leave
-			// that tick out for good.
+			// The job ran at 09:00, and no replica was up at 10:00. Continuing from 10:00 would
+			// leave that tick out for good.
 		default:
 			return at
 		}
@@ -99,8 +102,9 @@ func (p plan) lastPlainTick(runs []ledger.Run) time.Time {
 	return time.Time{}
 }
 
-// scheduledTime returns the time of a run without the spread, which replicas without checkpoints
-// add to it.
+// scheduledTime returns the time of a run without the spread. With a spread of 13 minutes, a plain
+// run records the tick of 10:00 as 10:13. Any other time stays as it is, such as that of a manual
+// run or of another spread.
 func (p plan) scheduledTime(r ledger.Run) time.Time {
 	if base := r.At.Add(-p.delay); !r.HasCheckpoint && p.spec.Has(base) {
 		return base
@@ -164,17 +168,18 @@ func (p plan) isUnsafeToStore(known Checkpoint, now time.Time) bool {
 	if late >= maxReach {
 		return true
 	}
-	// The copy is done through 09:00, and it is 10:05. Another replica may have committed the tick of
-	// 10:00 before the deletion. At 09:55 no such tick exists, so the copy is safe.
+	// The copy is done through 09:00, and it is 10:05. Another replica may have committed the tick
+	// of 10:00 before the deletion. At 09:55 no such tick exists, so the copy is safe.
 	isTickDue := late >= 0
-	// A row is created at 09:59:30, and a failover loses its checkpoint. The replica notices only at
-	// 10:00. Done is no scheduled time yet, so the checkpoint was new. Discarding this copy would
-	// lose the row's first tick.
+	// A row is created at 09:59:30, and a failover loses its checkpoint. The replica notices only
+	// at 10:00. Done is no scheduled time yet, so the checkpoint was new. Discarding this copy
+	// would lose the row's first tick.
 	hasCommit := !p.spec.HasOneTick() && p.spec.Has(known.Done)
 	return isTickDue && hasCommit
 }
 
-// isInFuture reports whether only a wrong clock or a wrong edit explains a checkpoint.
+// isInFuture reports whether only a wrong clock or a wrong edit explains a checkpoint. A row with a
+// Since of tomorrow may be done through that time.
 func (p plan) isInFuture(c Checkpoint, now time.Time) bool {
 	return isAhead(c.Done, clock.Later(now, p.since))
 }
@@ -201,7 +206,7 @@ func (p plan) stop() time.Time {
 func (p plan) leavesRest(t time.Time) bool {
 	stop := p.stop()
 	p.spec.Bounds.StopAt = time.Time{}
-	return !stop.IsZero() && p.after(t).Equal(stop)
+	return p.after(t).Equal(stop)
 }
 
 // isOldName reports whether another job stops where this one starts, as in a rename.
@@ -243,13 +248,14 @@ func (p plan) isReplacedByEdit(c Checkpoint, oldest time.Time) bool {
 	if !owesBeforeSince || keepsOwedTick {
 		return false
 	}
-	// If the edit sets a later WithStartAt, the owed ticks are given up. Only the old Next shows that
-	// to plan.previous. After a move, the next period would cover their time.
+	// If the edit sets a later WithStartAt, the owed ticks are given up. Only the old Next shows
+	// that to plan.previous. After a move, the next period would cover their time.
 	if c.owesBefore(p.spec.Bounds.StartAt) {
 		return false
 	}
-	// For a backfill from 06:00, an operator lowers both Since and the checkpoint. A replica may read
-	// the checkpoint first. Its move would erase the request, and the earlier ticks would not run.
+	// For a backfill from 06:00, an operator lowers both Since and the checkpoint. A replica may
+	// read the checkpoint first. Its move would erase the request, and the earlier ticks would not
+	// run.
 	return !p.isBackfilling(c)
 }
 
@@ -257,14 +263,14 @@ func (p plan) isReplacedByEdit(c Checkpoint, oldest time.Time) bool {
 // gives up the time between them.
 func (p plan) previous(c Checkpoint) time.Time {
 	start, startAt := p.ended(c), p.spec.Bounds.StartAt
-	// A job is done through 09:00, and gets a WithStartAt of 12:00. That gives up the ticks of 10:00
-	// and 11:00 with their periods, so the tick of 12:00 covers only the time from 11:00.
+	// A job is done through 09:00, and gets a WithStartAt of 12:00. That gives up the ticks of
+	// 10:00 and 11:00 with their periods, so the tick of 12:00 covers only the time from 11:00.
 	givesUpOwedTick := c.owesBefore(startAt)
 	if p.awaitsStartAt(c) || givesUpOwedTick {
 		start = clock.Later(start, p.lastTime(startAt.Add(-ms)))
 	}
-	// A row was created at 09:30, and is backfilled from 06:00. Its first period must start at 09:30,
-	// or it would cover hours in which the row did not exist.
+	// A row was created at 09:30, and is backfilled from 06:00. Its first period must start at
+	// 09:30, or it would cover hours in which the row did not exist.
 	if since := p.resumesAt(c); since.After(start) {
 		start = clock.Earlier(since, p.oldest(c).Add(-ms)) // Since can be the tick itself
 	}
@@ -284,8 +290,8 @@ func (p plan) awaitsStartAt(c Checkpoint) bool {
 	if !startsLater || startsAtSince {
 		return false
 	}
-	// Done must not be the end of a period that has committed. After a manual run at 09:30, the next
-	// period must start at 09:30, or no run would cover the time until 11:00.
+	// Done must not be the end of a period that has committed. After a manual run at 09:30, the
+	// next period must start at 09:30, or no run would cover the time until 11:00.
 	return p.isPassed(c.Done)
 }
 

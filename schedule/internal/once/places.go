@@ -21,8 +21,9 @@ func (p places) release() {
 
 // pools returns the pools in which the next attempt needs a place, in the order of taking them.
 //
-// Retries get only half of the slots, and one of those is left for a tick's first retry. So jobs
-// that keep failing, however slowly, leave slots and connections to the others.
+// Suppose that a replica has eight slots, and twelve jobs that fail after an hour. Their retries
+// get only four slots, or no healthy job would run. Ticks that have failed twice get only three of
+// the four, so that a tick that has failed once is retried soon.
 //
 // A first attempt that hangs looks like a long run, so only its timeout limits it.
 func (l *loop) pools() (pools []*slots.Pool) {
@@ -64,6 +65,8 @@ func (l *loop) await(ctx context.Context, pool *slots.Pool, at, rank time.Time) 
 			return place
 		case <-ctx.Done():
 		case <-time.After(clock.TimerDelay(l.nextPoll().Sub(l.now()))):
+			// Another replica may commit the tick meanwhile. Without a look, this one would show it
+			// as owed for as long as its slots are taken.
 			if !l.inStep {
 				l.reload(ctx)
 			} else if hasCommitted(l.peek(ctx, at)) {

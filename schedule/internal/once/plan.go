@@ -28,13 +28,17 @@ func (p plan) earliest() time.Time { return wholeMs(p.since.Add(-p.delay)) }
 
 // after returns the first tick after the millisecond of t, or gocronx.Never. A time before the
 // row's Since is a tick only if the former plan has it too.
+//
+// Suppose that an hourly row owes 10:00 and 11:00, and at 11:30 is changed to every 40 minutes.
+// Both schedules have 10:00, so that tick stays. The new time 10:40 was never due, and is no tick.
 func (p plan) after(t time.Time) time.Time {
 	from, earliest := wholeMs(t).Add(ms), p.since.Add(-p.delay)
-	// The schedules take turns to move ahead. They may have no common time, so the search is bounded.
+	// The schedules take turns to move ahead. They may have no common time, so the search is
+	// bounded.
 	for at, n := from, 0; p.former != nil && n < MaxOwed; n++ {
 		own := p.ceiling(at)
 		if !own.Before(earliest) {
-			break
+			break // from Since on, only the present schedule counts
 		}
 		if at = p.former.after(own.Add(-ms)); at.Equal(own) {
 			return own
@@ -61,8 +65,11 @@ func (p plan) due(at time.Time) time.Time { return at.Add(p.delay) }
 // nextDue returns when the first tick becomes due after now.
 func (p plan) nextDue(now time.Time) time.Time { return p.due(p.after(now.Add(-p.delay))) }
 
-// start returns the time after which the ticks of a new job or of new times count. A Since that
-// precedes done says nothing about when the times have changed.
+// start returns the time after which the ticks of a new job or of new times count.
+//
+// A row's ticks count from its Since, within maxReach and the first use of the store. But suppose
+// that a row is done through 03:00, and a deploy at noon moves it to 04:00. A Since of last year
+// says nothing about that change. The new times then count from noon, or 04:00 would run that day.
 func (p plan) start(done time.Time) time.Time {
 	since := wholeMs(p.since).Add(-ms)
 	if !p.spec.IsOneTime() && !since.After(done) {
@@ -87,7 +94,11 @@ func (p plan) oldestAfter(c Checkpoint, done time.Time) time.Time {
 // allows reports whether a run may move the checkpoint. A manual run is an extra tick.
 func (p plan) allows(c Checkpoint, at time.Time, manual bool) bool {
 	oldest := p.oldest(c)
-	return at.Equal(oldest) || manual && at.After(c.Done) && at.Before(oldest)
+	if at.Equal(oldest) {
+		return true
+	}
+	// If 10:00 is owed, a manual run at 10:05 would move Done past that tick, and so lose it.
+	return manual && at.After(c.Done) && at.Before(oldest)
 }
 
 func wholeMs(t time.Time) time.Time { return t.Truncate(ms).UTC() }

@@ -24,10 +24,15 @@ func (j *Job) noteBegin(began bool) {
 func (l *loop) canCommit(ctx context.Context, f facts, at time.Time) bool {
 	switch {
 	case l.ownToken != 0:
+		// The replica has just committed the previous tick. So a backfill needs only one probe.
 		return true
 	case f.lacksCommit():
+		// The nodes show a commit of 10:00, but the checkpoint says 09:00. This may be a backfill,
+		// or the replica may read a standby that lags.
 		l.warnOf(movedBack, "done", f.checkpoint.Done)
 	case !l.refused.Load() && !l.driver.refused.Load():
+		// Either refusal raises doubt. A standby refuses all jobs, so one job's failure spares the
+		// others theirs. A stalled replica blocks only one job, while the others commit.
 		return true
 	}
 	err := callStore(ctx, func(ctx context.Context) error {

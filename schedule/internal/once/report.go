@@ -53,7 +53,7 @@ func (r *reporter) look(j *Job, at time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if planned, ok := r.looks[j]; ok && !planned.After(at) {
-		return
+		return // an earlier look is planned already
 	}
 	r.looks[j] = at
 	if !r.running {
@@ -136,10 +136,10 @@ func (r *reporter) next(j *Job) (report script.OwedReport, needed bool) {
 	now := j.now()
 	last := j.reported
 	content := reportContent{done: last.content.done}
-	if !p.isTick(c.Done) { // no run result shows this move
+	if !p.isTick(c.Done) { // no result of a tick shows this move, as after an operator's edit
 		content.done = c.Done.UnixMilli()
 	}
-	if owed.Ticks > 0 {
+	if owed.Ticks > 0 { // further ticks become owed while the loop waits for a run of an hour
 		r.look(j, clock.Earlier(p.nextDue(now), now.Add(ledger.MaxQuietDelay/4)))
 	}
 	if owed.Ticks > 0 && j.isWorthReporting(owed, now) {
@@ -147,11 +147,13 @@ func (r *reporter) next(j *Job) (report script.OwedReport, needed bool) {
 		content.ticks = owed.Ticks
 		content.cause = owed.Cause
 	} else if !loaded {
+		// An estimate that owes nothing must not replace another replica's report.
 		return report, false
 	}
+	// After a failed run, the history shows its tick as owed until a report says otherwise. Only
+	// the replica of that run may know better, so it reports even if it is no watcher.
 	failed := j.runFailed.Swap(false)
-	expired := content.ticks > 0 && now.Sub(time.UnixMilli(last.written)) >= ledger.ReportInterval
-	if !failed && !expired && last.written != 0 && content == last.content {
+	if !failed && last.stillHolds(content, now) {
 		return report, false
 	}
 	j.reported = lastReport{content, now.UnixMilli()}
@@ -166,10 +168,22 @@ func (r *reporter) next(j *Job) (report script.OwedReport, needed bool) {
 		Done: c.Done.UnixMilli(), Written: now.UnixMilli(), AsOf: asOf}, true
 }
 
-// isWorthReporting reports whether a job owes more than a healthy tick that has just become due.
+// stillHolds reports whether the last report makes another one with this content needless.
+func (r lastReport) stillHolds(content reportContent, now time.Time) bool {
+	// A report of owed ticks is repeated. If it stopped during a pause of a daily job, readers
+	// would conclude that no replica has the job.
+	expired := content.ticks > 0 && now.Sub(time.UnixMilli(r.written)) >= ledger.ReportInterval
+	return !expired && r.written != 0 && content == r.content
+}
+
+// isWorthReporting reports whether a job owes more than a healthy tick that has just become due. If
+// the tick of 10:00 runs until 10:00:20, it causes no write. If it is paused, it is reported at
+// once.
 func (j *Job) isWorthReporting(owed Owed, now time.Time) bool {
-	return owed.Ticks > 1 || owed.Cause != "" || now.Sub(owed.Due) >= ledger.MaxQuietDelay ||
-		j.config.Claimer.Controls.Pause(j.name, script.Pause{}).InForce()
+	if owed.Ticks > 1 || owed.Cause != "" || now.Sub(owed.Due) >= ledger.MaxQuietDelay {
+		return true
+	}
+	return j.config.Claimer.Controls.Pause(j.name, script.Pause{}).InForce()
 }
 
 // reportGivenUp stores that the ticks from first through last were given up. It blocks for at most

@@ -25,13 +25,17 @@ func (j *Job) Skip(ctx context.Context, through time.Time) error {
 		switch {
 		case err != nil:
 			return err
-		case c.equal(to): // the answer to the last COMMIT was lost
+		case c.equal(to):
+			// The last move has committed, but its answer was lost. The ticks must still be
+			// reported.
 			j.reportSkipped(p.oldest(from), p.ended(from), p.ended(to))
 			return nil
 		case p.oldest(c).After(through):
 			return nil
 		}
-		if hold == nil { // Skip also works without the lock, as while Redis is down
+		// In a backlog, the next run would begin as soon as one ends, and Skip would never get its
+		// turn. Skip also works without the lock, as while Redis is down.
+		if hold == nil {
 			hold, _ = j.config.Claimer.HoldClaims(ctx)
 			if hold != nil {
 				defer hold.Unlock(context.WithoutCancel(ctx))

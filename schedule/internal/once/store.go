@@ -127,7 +127,9 @@ func transact(
 	defer timer.Stop()
 	var began atomic.Bool // a Store may call work on another goroutine, and return before it
 	err = store.Advance(ctx, job, from, to, func(ctx context.Context) error {
-		if !began.Load() && !timer.Stop() { // a Store may repeat its transaction
+		// A Store may repeat its transaction, as after a serialization failure. The first call has
+		// then stopped the timer, which must not look like a timeout.
+		if !began.Load() && !timer.Stop() {
 			return errBlocked
 		}
 		began.Store(true)
@@ -135,7 +137,7 @@ func transact(
 	})
 	called = began.Load()
 	switch {
-	case !called && context.Cause(ctx) == errBlocked:
+	case context.Cause(ctx) == errBlocked:
 		err = errBlocked
 	case !called && err == nil:
 		err = errors.New("schedule: CheckpointStore.Advance returned nil without calling work")

@@ -79,13 +79,17 @@ func (j *Job) Warning() string {
 }
 
 // explainMove warns if a load has found a commit that no replica on these nodes can have made.
+//
+// Suppose that two services share a table, and both have a job "bill". If the other service commits
+// 10:00, this one never runs that tick. A commit whose replica has died before storing its result
+// gets no warning, because the nodes show that run's claim.
 func (l *loop) explainMove(ctx context.Context) {
 	at := l.unexplained.Swap(nil)
 	if at == nil || hasCommitted(l.peek(ctx, *at)) {
 		return
 	}
 	read, _ := l.driver.config.Access.Engine.Jobs().ReadJob(ctx, l.name)
-	if read.Answered() && read.Runs().NeverCalled(*at) {
+	if read.Runs().NeverCalled(*at) {
 		l.warnOf(movedByOthers, "done", *at)
 	}
 }
@@ -97,7 +101,9 @@ func (l *loop) announceBacklog(f facts, first time.Time) {
 	}
 	n := count{first: first, next: first}
 	n.extend(f.plan, f.now, maxBacklog)
-	if n.ticks >= longBacklog || n.ticks > 1 && f.now.Sub(f.plan.due(first)) >= oldBacklog {
+	// A daily job would need ten days for a long backlog, so an old one counts too.
+	isOld := f.now.Sub(f.plan.due(first)) >= oldBacklog
+	if n.ticks >= longBacklog || (n.ticks > 1 && isOld) {
 		l.announced = true
 		l.warn("schedule: job runs a backlog of owed ticks; if they are not needed, call Skip",
 			"first", first, "at_least", n.ticks)
