@@ -167,9 +167,7 @@ func TestNewSinceKeepsThePeriodsThatReplicasReport(t *testing.T) {
 
 // restoreRow stores the row "bill" with a Since in the past.
 func (s *service) restoreRow(when gocron.JobDefinition, since float64) {
-	s.define(s.rows, "bill", when, nil)
-	s.editRow(func(row *schedule.Job) { row.Since = minute(since) })
-	s.must(schedule.Refresh(s.Context(), s.operator))
+	s.putRowWith(when, minute(since))
 }
 
 func TestRowThatWasSeenAbsentStartsAtAnEarlierSince(t *testing.T) {
@@ -178,10 +176,12 @@ func TestRowThatWasSeenAbsentStartsAtAnEarlierSince(t *testing.T) {
 		s.putRow(every(10))
 		s.start(1)
 		until(15)
-		s.wipe()
-		until(16)
 		s.putRow(nil)
-		until(75) // a load at minute 60 or later lacks the row
+		until(20)
+		s.wipe() // only the replica now knows of the absence
+		until(70)
+		s.putRow(nil) // a load long after the coming Since lacks the row
+		until(75)
 		s.restoreRow(every(10), 55)
 		until(76)
 		s.wantPeriods("bill", []period{{1, 10}, {55, 60}, {60, 70}})

@@ -46,6 +46,31 @@ func TestDecide(t *testing.T) {
 	tried := func(at, retryAt int) func(*facts) {
 		return func(f *facts) { f.attempts = attempts{at: minute(at), retryAt: minute(retryAt)} }
 	}
+	committed, failedLater := plain(30, done), plain(30, failed)
+	committed.HasCheckpoint = true
+	failedLater.HasCheckpoint = true
+	all := func(changes ...func(*facts)) func(*facts) {
+		return func(f *facts) {
+			for _, change := range changes {
+				change(f)
+			}
+		}
+	}
+	since := func(at int) func(*facts) { return func(f *facts) { f.plan.since = minute(at) } }
+	enabled := func(at int) func(*facts) { return func(f *facts) { f.plan.enabled = minute(at) } }
+	stop := func(at int) func(*facts) {
+		return func(f *facts) { f.plan.spec.Bounds.StopAt = minute(at) }
+	}
+	// was gives the row a former schedule, whose edit this replica has seen.
+	was := func(minutes time.Duration, stop time.Time) func(*facts) {
+		former := plan{spec: specOf(t, gocron.DurationJob(minutes*time.Minute)), since: minute(1)}
+		former.spec.Bounds.StopAt = stop
+		return func(f *facts) { f.plan.former = &former }
+	}
+	ended := stored(minute(10), gocronx.Never)
+	moves := func(a action, done, next int) decision {
+		return decision{a, minute(next), Checkpoint{minute(done), minute(next)}}
+	}
 	do := func(a action, at int) decision { return decision{action: a, at: minute(at)} }
 	adopts := func(through int) decision {
 		return decision{adopt, minute(20), Checkpoint{minute(through).Add(ms), minute(through + 10)}}
@@ -78,6 +103,29 @@ func TestDecide(t *testing.T) {
 		"the schedule has ended": {func(f *facts) { f.plan.spec.Bounds.StopAt = minute(20) },
 			decision{action: rest, at: gocronx.Never}},
 
+		"a row that has reached its Since runs": {
+			all(since(25), enabled(25), stored(minute(25), minute(30))), do(run, 30)},
+		"a Since in the future is not stored": {all(since(55), enabled(55)), do(rest, 60)},
+		"a renewed row first runs the tick that it owed": {
+			all(since(42), enabled(42), was(10, minute(25))), do(run, 20)},
+		"a row that is renewed late starts at its Since": {
+			all(ended, since(42)), moves(enable, 42, 50)},
+		"a renewed row starts where it returned, in spite of a later edit": {
+			all(ended, since(75), enabled(42)), moves(enable, 42, 80)},
+		"a row that is renewed in time with more ticks has no gap": {
+			all(ended, since(42), was(60, minute(50))), moves(setNext, 10, 50)},
+		"new times of a one-time job leave no gap": {all(ended, since(42), func(f *facts) {
+			f.plan.spec = specOf(t, gocron.OneTimeJob(
+				gocron.OneTimeJobStartDateTimes(minute(10), minute(30), minute(50))))
+		}), moves(setNext, 10, 50)},
+		"an edit that adds no tick renews no row": {
+			all(ended, since(35), stop(36)), decision{action: rest, at: gocronx.Never}},
+		"an edit with a later WithStartAt keeps the old Next": {
+			all(since(35), func(f *facts) { f.plan.spec.Bounds.StartAt = minute(60) }),
+			do(rest, 60)},
+		"the former schedule has no say after Since": {
+			all(since(25), was(15, time.Time{}), stored(minute(30), minute(40))), do(run, 40)},
+
 		"plain runs are adopted": {
 			ran(0, plain(20, done), plain(30, failed)), adopts(30)},
 		"pruned plain runs are adopted":              {ran(0, plain(40, done)), adopts(40)},
@@ -93,6 +141,29 @@ func TestDecide(t *testing.T) {
 			ran(13*time.Minute, plain(33, done)), adopts(20)},
 		"plain runs get a head start": {
 			ran(25*time.Minute, plain(35, done)), do(awaitPlain, 20)},
+		"a tick without a spread needs no head start": {
+			all(ran(0, plain(10, done)), func(f *facts) { f.now = minute(20) }), do(run, 20)},
+		"the head start ends": {ran(24*time.Minute, plain(34, done)), do(run, 20)},
+		"the head start ends with the deploy": {
+			ran(25*time.Minute, failedAttempt), do(run, 20)},
+		"no plain run is adopted after a restore": {
+			ran(0, plain(20, done), committed), do(run, 20)},
+		"plain runs are adopted up to a failed attempt": {
+			ran(0, plain(20, done), failedLater, plain(40, done)), adopts(20)},
+		"the last tick's run under another spread is not adopted": {
+			ran(0, plain(13, done)), do(run, 20)},
+		"an owed tick's run under another spread is adopted": {ran(0, plain(23, done)),
+			decision{adopt, minute(20), Checkpoint{minute(23), minute(30)}}},
+		"a plain run of new times is adopted, although it was not owed": {
+			all(stored(minute(10), minute(40)), ran(0, plain(30, done))),
+			decision{adopt, minute(40), Checkpoint{minute(30).Add(ms), minute(40)}}},
+		"a plain run at a row's Since is adopted": {
+			all(since(20), stored(minute(20).Add(-ms), minute(20)), ran(0, plain(20, done))),
+			adopts(20)},
+		"ticks before a short history count as run": {
+			all(ran(0, plain(40, done)), func(f *facts) { f.runsSince = minute(35) }), adopts(40)},
+		"ticks that a complete history lacks are owed": {
+			all(ran(0, plain(40, done)), func(f *facts) { f.runsSince = minute(5) }), do(run, 20)},
 	} {
 		f := facts{checkpoint: Checkpoint{minute(10), minute(20)}, now: minute(45), localNow: minute(45),
 			plan: plan{spec: specOf(t, gocron.DurationJob(10*time.Minute)), added: minute(35)}}
@@ -125,6 +196,8 @@ func TestFirstTickOfANewJob(t *testing.T) {
 			plan{spec: hourly, since: minute(-day), firstUse: minute(-5)}, minute(0)},
 		"a late reminder runs":       {plan{spec: reminder(-day)}, minute(-day)},
 		"an old reminder never runs": {plan{spec: reminder(-7 * day)}, gocronx.Never},
+		"a reminder for the year 9999 never runs": {plan{spec: specOf(t, gocron.OneTimeJob(
+			gocron.OneTimeJobStartDateTime(minute(0).AddDate(7999, 0, 0))))}, gocronx.Never},
 	} {
 		c.plan.added = minute(5)
 		if got := c.plan.oldest(c.plan.initial()); !got.Equal(c.want) {
@@ -145,6 +218,16 @@ func TestIdleJobsWakeInFullGroups(t *testing.T) {
 		if jobs != maxBatch {
 			t.Errorf("got %d jobs at %v, want %d", jobs, at, maxBatch)
 		}
+	}
+}
+
+// Without its bound, the search for a tick that both schedules have would take hours.
+func TestEditBetweenSchedulesWithoutACommonTimeFindsItsNextTick(t *testing.T) {
+	t.Parallel()
+	p := plan{spec: specOf(t, gocron.CronJob("0-58/2 * * * * *", true)), since: minute(0),
+		former: &plan{spec: specOf(t, gocron.CronJob("1-59/2 * * * * *", true))}}
+	if got := p.after(time.Unix(0, 0)); !got.Equal(minute(0)) {
+		t.Errorf("got the tick %v after a backfill from 1970, want the first since the edit", got)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule"
@@ -52,8 +53,9 @@ type service struct {
 	pool    chan struct{} // the connections; nil: no limit
 	hook    func(ctx context.Context, job string, advance func() error) error
 	options []schedule.Option
-	slowBy  time.Duration // of each Load
-	ttl     time.Duration // 0: the default
+	slowBy  time.Duration  // of each Load
+	node    *fakenode.Node // replaces nodes; see useFakeNode
+	ttl     time.Duration  // 0: the default
 
 	loads, lookups, transactions atomic.Int64
 
@@ -83,7 +85,20 @@ func (s *service) must(err error) {
 	}
 }
 
+// useFakeNode gives the service a node that counts its commands, and can refuse single scripts. It
+// returns at minute 0.5, when that node votes.
+func (s *service) useFakeNode() {
+	s.node = fakenode.New("fake:1")
+	s.operator = s.client()
+	_, _ = s.operator.TryLock(s.Context(), "first") // it starts the quarantine
+	until(0.5)
+}
+
 func (s *service) client() *redlock.Client {
+	if s.node != nil {
+		c, _ := s.clientOn(fmt.Sprint("web-", len(s.replicas)), []*fakenode.Node{s.node})
+		return c
+	}
 	c, err := s.nodes.Client(redlock.Config{Identity: fmt.Sprint("web-", len(s.replicas)),
 		TTL: s.ttl, Logger: slog.New(slog.NewTextHandler(s, nil))})
 	s.must(err)
@@ -144,6 +159,10 @@ func (s *service) define(
 
 func every(minutes time.Duration) gocron.JobDefinition {
 	return gocron.DurationJob(minutes * time.Minute)
+}
+
+func onceAt(n float64) gocron.JobDefinition {
+	return gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(minute(n)))
 }
 
 func takes(d time.Duration, err error) runFunc {
@@ -249,6 +268,48 @@ func (s *service) putRow(when gocron.JobDefinition) {
 		s.mu.Unlock()
 	}
 	s.must(schedule.Refresh(s.Context(), s.operator))
+}
+
+// putRowWith stores the row "bill" with the given Since and options.
+func (s *service) putRowWith(
+	when gocron.JobDefinition, since time.Time, opts ...schedule.JobOption,
+) {
+	s.define(s.rows, "bill", when, nil, opts...)
+	s.editRow(func(row *schedule.Job) { row.Since = since })
+	s.must(schedule.Refresh(s.Context(), s.operator))
+}
+
+// putPlainRow stores the row "bill" with a new Since, and without WithExactlyOnce.
+func (s *service) putPlainRow(when gocron.JobDefinition) {
+	s.define(s.rows, "bill", when, nil)
+	s.editRow(func(row *schedule.Job) { row.Options = nil })
+	s.must(schedule.Refresh(s.Context(), s.operator))
+}
+
+// add adds the job "bill" to a running replica.
+func (s *service) add(r *schedule.Scheduler) gocron.Job {
+	j := s.added["bill"]
+	added, err := r.Add(j.Name, j.When, j.Run, j.Options...)
+	s.must(err)
+	return added
+}
+
+func (s *service) pause()  { s.must(schedule.Pause(s.Context(), s.operator, "bill", "")) }
+func (s *service) resume() { s.must(schedule.Resume(s.Context(), s.operator, "bill")) }
+
+// setCheckpoint stores the checkpoint of "bill".
+func (s *service) setCheckpoint(done, next float64) {
+	s.store.Load().Set("bill", schedule.Checkpoint{Done: minute(done), Next: minute(next)})
+}
+
+// before calls f right before the n-th transaction, so that no idle load can find its effect first.
+func (s *service) before(n int64, f func()) {
+	s.hook = func(_ context.Context, _ string, advance func() error) error {
+		if s.transactions.Load() == n {
+			f()
+		}
+		return advance()
+	}
 }
 
 // backfill sets the checkpoint of "bill" as the guide does.

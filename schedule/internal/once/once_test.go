@@ -137,6 +137,8 @@ func TestLostAnswerToCommitIsNoFailure(t *testing.T) {
 		s.store.Load().Fail(nil)
 		until(2.9)
 		s.wantFate("bill", 2, schedule.FateSucceeded)
+		s.wantLog(1, `WARN.*committed in spite of an error.* at=\S+00:01:00`)
+		s.wantLog(0, "Prefix")
 		if s.wantCommits("bill", 1, 2); failures.Load() != 1 {
 			s.Errorf("got %d failed runs, want only the second", failures.Load())
 		}
@@ -168,7 +170,8 @@ func TestEditedCheckpointIsObeyed(t *testing.T) {
 func TestDeletedCheckpointRepeatsNothing(t *testing.T) {
 	inBubble(t, func(s *service) {
 		s.define(s.added, "bill", every(1), nil)
-		// The idle load has a random time. If it found the deletion first, no tick would be given up.
+		// The idle load has a random time. If it found the deletion first, no tick would be given
+		// up.
 		s.hook = func(_ context.Context, _ string, advance func() error) error {
 			if s.transactions.Load() == 3 {
 				s.store.Store(checkpointtest.New())

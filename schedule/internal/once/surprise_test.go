@@ -26,7 +26,8 @@ func (s *service) startOn(client *redlock.Client, store schedule.CheckpointStore
 
 func (s *service) wantWarning(r *schedule.Scheduler, want string) {
 	s.Helper()
-	if got := r.Jobs()[0].CheckpointWarning; !strings.Contains(got, want) || want == "" && got != "" {
+	got := r.Jobs()[0].CheckpointWarning
+	if !strings.Contains(got, want) || (want == "" && got != "") {
 		s.Errorf("got the warning %q, want %q", got, want)
 	}
 }
@@ -107,6 +108,7 @@ func TestNodesWithAWrongDateStoreNoCheckpoint(t *testing.T) {
 		s.nodes.StepClock(client, -24*time.Hour)
 		s.startOn(client, s)
 		until(2)
+		s.wantOwed(s.replicas[0], 2, "nodes")
 		if got := s.loads.Load(); got != 0 {
 			s.Errorf("got %d loads, want none", got)
 		}
