@@ -154,3 +154,14 @@ func TestASlowRefusalDoesNotEndTheBackoffOfALaterOne(t *testing.T) {
 		wantQuarantine(t, c.KeyErr("later"))
 	})
 }
+
+func TestALateReplyToAHealthCheckDoesNotUndoAnOperatorsAdmission(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *fakenode.Node) {
+		c := newClient(t, service, server)
+		c.route.afterNext(script.Admit, func(*redisnode.Batch) {
+			time.Sleep(time.Millisecond)
+			wantNil(t, c.admit())
+		})
+		wantNil(t, c.check())
+	})
+}

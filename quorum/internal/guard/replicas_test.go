@@ -128,3 +128,14 @@ func TestARenewalOnAPromotedServerIsNotTakenForAnEarlyVote(t *testing.T) {
 		})
 	})
 }
+
+func TestHeldLocksSurviveASecondQuarantineOfTheSamePrimary(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *fakenode.Node) {
+		c := votingPrimary(t, server)
+		wantNil(t, c.vote("held"))
+		server.Refuse("ASK 1 127.0.0.1:7001", script.Acquire.Name)
+		wantText(t, c.vote("k"), "ASK")
+		wantQuarantine(t, c.check())
+		wantNil(t, c.run(c.extend("held"))[0].Err)
+	})
+}
