@@ -29,5 +29,30 @@
 // replication ID. The handshake reads a node's INFO and then runs an admission, the script that
 // records when the dataset may start to vote. Until then the node is in quarantine, which lasts
 // long enough for every lock that the node may have lost to expire. A refusal is an error that says
-// why a reachable node does not vote.
+// why a reachable node does not vote. A stop is the time in which a node does not vote because too
+// few of its servers are connected. A void call has set its key, but is no vote.
+//
+// # Tests
+//
+// Most tests of the guard's rules are in higher packages, where they can show that a lock has one
+// holder. So run the tests of redlock, quorum and member after a change here. The main files are:
+//
+//	restarts, quarantines   redlock/{guard,quarantine,admit,cause}_test.go, quorum/guard_test.go
+//	TrustAOF, backups       redlock/{voting,backup}_test.go
+//	Redis replicas          redlock/{replicas,failover,reboot,recount,address,advice}_test.go
+//	Redis Cluster           redlock/clusterguard_test.go
+//	independence            redlock/{independence,duplicate,recheck}_test.go
+//	nodes without INFO      redlock/{noinfo,miniredis}_test.go
+//	clock steps             redlock/clock_test.go
+//	backoff                 quorum/backoff_test.go
+//	real servers            redlock/realnodes_*_test.go
+//
+// This command prints the tests that catch the mutants of a file, or of the whole package:
+//
+//	make mutants ARGS="-tests quorum/internal/guard/run.go"
+//
+// The package's own tests use a Guard directly, on nodes in memory. They cover rare scenes: the
+// read-only client of the command, Redis users without INFO, proxies and forks of Redis, and events
+// between two requests of a handshake. They run most statements, but many safety rules can be
+// removed without failing them.
 package guard
