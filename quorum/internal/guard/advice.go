@@ -41,9 +41,14 @@ func (g *Guard) failoverWarning() string {
 		g.replicas.connected, remedy)
 }
 
-// isVotingSteadily reports whether the node voted at its last admission, and has had the same
-// primary and lost no Redis replica for as long as a successor's quarantine lasts. A client that
-// has just started, such as that of the command, cannot know that. Called with g.mu held.
+// isVotingSteadily reports whether the node voted at its last admission, and has been unchanged for
+// as long as a successor's quarantine lasts. A change is a new primary, or a lost Redis replica.
+// Called with g.mu held.
+//
+// Suppose that a replica leaves at 03:00:00. It may have been promoted, and with a MaxTTL of 10 s
+// it is then in quarantine until 03:00:23. "quorumlock admit" could reach it and end that
+// quarantine. A client that has just started, such as that of the command, does not know when the
+// last change was, so it waits too.
 func (g *Guard) isVotingSteadily() bool {
 	quarantined := g.from != 0 && g.quarantineEnd(g.since, g.from, g.maxTTL) > g.repliedAt
 	settled := g.now().Since(g.changedAt) >= g.commands.LargestMaxTTL()+g.extraQuarantine()

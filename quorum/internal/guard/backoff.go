@@ -122,6 +122,7 @@ func (b *backoff) addQuarantined(key string, reported Quarantine, at time.Durati
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	q := &b.quarantine
+	// until only falls, so an expired backoff must be replaced. Otherwise this key would get none.
 	if q.keys == nil || at >= q.until {
 		*q = quarantineBackoff{keys: make(map[string]bool), until: at + maxBackoff}
 	}
@@ -142,6 +143,7 @@ func (b *backoff) keyErr(key string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	q, now := &b.quarantine, b.now().Mono
+	// A new connection ends the backoff, because it may lead to another server.
 	expired := now >= q.until
 	if expired || (q.keys[key] && b.info.invalidateIfReconnected()) {
 		*q = quarantineBackoff{}

@@ -64,8 +64,11 @@ func (w *clockWatch) attributeStep(g *Guard, wallShift, limit time.Duration) {
 		if step == 0 {
 			return // attributed to the local clocks in the meantime
 		}
+		// Suppose that this machine wakes at 03:00:00, and that two of three nodes show the step at
+		// once. The third reconnects at 03:00:02. Its step is the same one, although no other node
+		// shows it any more.
 		if w.localStep != 0 && g.clock.clearStep(w.localStep, limit, w.localStepAt) {
-			return // the last step of the local clocks, detected before this node answered again
+			return
 		}
 		w.sampleOthers(g)
 		same, silent := w.countSteps(step, at, limit)
@@ -73,6 +76,7 @@ func (w *clockWatch) attributeStep(g *Guard, wallShift, limit time.Duration) {
 		case same >= majority:
 			w.attributeToLocal(step, wallShift, limit)
 			return
+		// Stop waiting once the silent nodes can no longer complete a majority.
 		case same+silent < majority || time.Since(began) >= maxAttributionWait:
 			w.attributeToNode(g, step)
 			return
@@ -133,8 +137,11 @@ func (w *clockWatch) attributeToNode(g *Guard, step time.Duration) {
 }
 
 // attributeToLocal handles a step that most nodes show. The local clocks were paused, so the nodes
-// keep voting. The callback gets only the part of the step that the local wall clock missed,
-// because a lock's validity is already measured by that clock too.
+// keep voting.
+//
+// The callback gets only the part of the step that the local wall clock missed. If the machine was
+// suspended for 15 s and its wall clock has caught up, the validity of each lock has already fallen
+// by 15 s. The callback would subtract that time again.
 func (w *clockWatch) attributeToLocal(step, wallShift, limit time.Duration) {
 	w.localStep = step
 	w.localStepAt = w.now().Mono

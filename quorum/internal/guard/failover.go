@@ -10,8 +10,13 @@ import (
 // This file deals with a primary that keeps running after a failover. See also admit.lua.
 
 // isReplacedPrimary reports whether an admission reached the predecessor of the guard's dataset,
-// and that server lacks its majority. The guard then keeps its dataset. Otherwise each return to
-// the successor would restart the quarantine there; see isOlderDataset. Called with g.mu held.
+// and that server lacks its majority. The guard then keeps its dataset. Called with g.mu held.
+//
+// Suppose that B replaces A at 03:00, and that a pool keeps a connection to A. A request reaches A
+// at 03:05, and the next one reaches B. If the guard had stored A's dataset, it would restart the
+// quarantine of B at each such return; see isOlderDataset.
+//
+// If A has its majority again, the failover was undone, and A is admitted as usual.
 func (g *Guard) isReplacedPrimary(state redisnode.Replication, reply script.Reply) bool {
 	return !g.replicas.trusted && state.Identity == g.previousID &&
 		2*(1+state.Replicas) <= reply.Servers
@@ -34,6 +39,7 @@ func (g *Guard) minReplicasWarning(server serverState) string {
 	redialer, ok := g.node.(redisnode.Redialer)
 	failsOver := details.FollowsSlot || (ok && !redialer.HasPlainAddress())
 	hasReplicas := details.Replicas > 0 || g.replicas.servers > 1 // also those that are away
+	// After an error reply to INFO, details is empty. Its MinReplicas of 0 then says nothing.
 	if failsOver && hasReplicas && details.Role == "master" && details.MinReplicas == 0 {
 		return warnNoMinReplicas
 	}

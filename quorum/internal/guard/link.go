@@ -39,6 +39,8 @@ func (l *link) Exec(ctx context.Context, batch *redisnode.Batch) (err error) {
 	}
 	if err = redisnode.AsTimeout(err); err == nil {
 		stepped := l.clock.sample(batch, batch.Sent, l.now(), redisnode.IsTestServer(l.node))
+		// A batch can be sent again after a broken connection. The clock watch may have cleared the
+		// step by then, so only the first reply shows it.
 		batch.Stepped = batch.Stepped || stepped
 		for i := range batch.Calls {
 			if batch.Calls[i].Err != nil {

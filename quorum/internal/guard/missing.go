@@ -113,7 +113,8 @@ func (g *Guard) reportStop(stop *missingReplicasError) {
 	g.mu.Lock()
 	last, now := &g.reportedReplicas, g.now()
 	changed := last.stop == nil || last.stop.Remedy() != stop.Remedy()
-	// A pool can reach a replaced primary and its successor in turn.
+	// A pool can reach a replaced primary and its successor in turn. The stop then ends and starts
+	// again with every few requests, and each start would be logged.
 	dueAtOnce := changed && !stop.replaced
 	due := dueAtOnce || last.stopAt.IsZero() || now.Since(last.stopAt) >= stopReportInterval
 	if due {

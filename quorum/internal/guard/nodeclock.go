@@ -23,7 +23,8 @@ type nodeClock struct {
 }
 
 // sample reads the node's time from the first reply in the batch that has it. It reports whether
-// the node's clock was stepped, now or recently. That never applies to a test server.
+// the node's clock was stepped, now or within the largest MaxTTL. That never applies to a test
+// server: a test may set the clock of miniredis, and no key expires by that clock.
 func (c *nodeClock) sample(
 	batch *redisnode.Batch, sent, received clock.Reading, testServer bool,
 ) (stepped bool) {
@@ -105,14 +106,19 @@ func (c *nodeClock) matchesStep(step, limit time.Duration) bool {
 
 // compareStep reports whether the node recently showed a step of this size, and whether its last
 // sample is older than at.
+//
+// An old step does not count. Otherwise two of three nodes that each gained an hour, one on Monday
+// and one on Friday, would pass for a pause of the local clocks.
 func (c *nodeClock) compareStep(step, limit time.Duration, at clock.Reading) (same, silent bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.left(c.now()) > 0 && c.matchesStep(step, limit), c.skew.Known && c.skew.At < at.Mono
 }
 
-// clearStep forgets the node's last step if it has this size, and the sample before it is older
-// than before. It reports whether it did.
+// clearStep forgets the node's last step if it has this size, and reports whether it did.
+//
+// before is when the local clocks were found to have stepped. If the node has answered since then
+// without a step, its step came later and is its own, so it stays.
 func (c *nodeClock) clearStep(step, limit, before time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,8 +13,11 @@ import (
 // A Quarantine is what a node's reply says about its quarantine. The zero value means that nothing
 // is known.
 //
-// A quarantine lasts for the largest MaxTTL of all clients. The script on a node knows only the
-// clients of that node, so the client checks each vote against what all nodes have reported.
+// A quarantine lasts for the largest MaxTTL of all clients, but a node that loses its data forgets
+// that value too. Suppose that one client has a MaxTTL of 60 s, and that a node restarts empty at
+// 03:00:00. A client with 10 s admits it, so the node votes from 03:00:10. The other nodes still
+// report 60 s. So the client checks each vote against the reports of all nodes, and counts none
+// from this node before 03:01:00.
 type Quarantine struct {
 	left   time.Duration // when the node replied; 0 or less if the quarantine was over
 	maxTTL time.Duration // the largest MaxTTL that the node knows
@@ -70,6 +73,8 @@ func (g *Guard) CheckVote(key string, reply script.Reply, sentAt time.Duration) 
 
 // RecheckVote returns a *WaitError if a vote no longer counts, because a larger MaxTTL has become
 // known since CheckVote.
+//
+// In a client's first round, the restarted node can answer before the nodes that know that MaxTTL.
 func (g *Group) RecheckVote(q Quarantine) error {
 	const refused = false // the node has voted
 	return g.quarantineErr(q, refused)

@@ -13,8 +13,9 @@ import (
 // admission and retries those calls once. If no other client has admitted the dataset yet, its
 // quarantine starts now.
 //
-// It also corrects an admission that lies in the node's future, because the node's clock was set
-// back.
+// It also corrects an admission that lies in the node's future. Suppose that a quarantine starts at
+// 03:00:00, and that the node's clock is then set back to 02:00:05. Without a new admission, the
+// node would not vote for an hour.
 func (g *Guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) error {
 	var retry []int
 	inFuture, changed := false, false
@@ -49,7 +50,10 @@ func (g *Guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) err
 		return err
 	}
 	id, off := g.expected()
-	if changed && !g.wasKeptFrom(batch.Identity) { // a key that was set may have a stale token
+	// A void call has set its key, because ql:node still had the old ID. If only the ID has
+	// changed, as for a remote backup, the retry wins the vote. But a server that has restarted
+	// from an old snapshot may have issued a stale fencing token, so its call is not retried.
+	if changed && !g.wasKeptFrom(batch.Identity) {
 		retry = slices.DeleteFunc(retry, func(i int) bool { return batch.Calls[i].Void })
 	}
 	if refusal != nil || off || len(retry) == 0 {
@@ -68,12 +72,14 @@ func (g *Guard) retryCalls(
 	}
 	err := g.execGuarded(ctx, &subset, id)
 	for k, i := range indexes {
-		// A void call has set its key. It stays void unless it wins a vote.
+		// A void call has set its key. Unless the retry wins a vote, the call stays void, so that
+		// the caller knows of the key and releases it.
 		wonVote := err == nil && succeeded(&subset.Calls[k])
 		if !batch.Calls[i].Void || wonVote {
 			batch.Calls[i] = subset.Calls[k]
 		}
 	}
+	// Either reply may be the only one that shows a clock step; see link.Exec.
 	batch.Stepped = batch.Stepped || subset.Stepped
 	return err
 }
