@@ -29,3 +29,25 @@ func TestRerunTakesThePresentOffsetOnlyForAScheduledTickWithoutARecord(t *testin
 		}
 	}
 }
+
+// The run has looked lost to the operator, but its result arrives before the claim of the rerun.
+// An origin of "done" would keep the status page from counting the rerun for that incident.
+func TestRerunOfATickThatHasSinceSucceededHasNoOrigin(t *testing.T) {
+	withFixture(t, func(t *testing.T, f *fixture) {
+		tick := f.a.recordedTick(time.Now())
+		g := f.a.mustWin(t, tick)
+		time.Sleep(time.Second)
+		req := script.Control{Version: time.Now().UnixMicro(), Replaces: g.Fencing, Attempt: 2,
+			ControlKey: script.ControlKey{Kind: script.ControlRerun, At: tick.ID(), Job: "job"},
+			Expires:    time.Now().Add(time.Minute).UnixMilli()}
+		g.RecordResult(script.OutcomeOK, tick.At, time.Second, nil)
+		time.Sleep(time.Second)
+		removed := func() bool { return false }
+		if _, err := f.b.ClaimRequest(t.Context(), req, tick, removed); err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := f.b.history(t).TickAt(tick.At); !got.Rerun || got.Origin != "" {
+			t.Errorf("got %+v, want a rerun without an origin", got)
+		}
+	})
+}

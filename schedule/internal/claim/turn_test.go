@@ -1,6 +1,7 @@
 package claim
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -83,4 +84,35 @@ func (c *Claimer) timeTurn(t *testing.T, tick Tick) time.Duration {
 		t.Errorf("AwaitTurn: %v", err)
 	}
 	return time.Since(began)
+}
+
+// meetOnRoster lists two replicas on the roster, and waits until c knows its peer.
+func (c *Claimer) meetOnRoster(t *testing.T, peer *Claimer) {
+	t.Helper()
+	c.joinRoster(t)
+	peer.joinRoster(t)
+	for range 20 {
+		c.timeTurn(t, tickAt(time.Now())) // a roster that no tick uses stays idle
+		peer.timeTurn(t, tickAt(time.Now()))
+		time.Sleep(2 * time.Second)
+		if c.Rank.HasPeers() {
+			return
+		}
+	}
+	t.Fatal("the roster lists no peer")
+}
+
+// ErrTurnCanceled is not reported, so it must not hide a tick that no other replica will run.
+func TestStoppingReplicaLeavesATickOnlyToAPeer(t *testing.T) {
+	withFixture(t, func(t *testing.T, f *fixture) {
+		stopped, stop := context.WithCancel(t.Context())
+		stop()
+		if err := f.a.AwaitTurn(stopped, tickAt(time.Now())); err != nil {
+			t.Errorf("alone: got %v, want nil", err)
+		}
+		f.a.meetOnRoster(t, f.b)
+		if err := f.a.AwaitTurn(stopped, tickAt(time.Now())); !errors.Is(err, ErrTurnCanceled) {
+			t.Errorf("with a peer: got %v, want ErrTurnCanceled", err)
+		}
+	})
 }
