@@ -7,11 +7,14 @@ import (
 )
 
 // Abandoned holds the owner tokens of claims that did not start their tick, although their commit
-// may have succeeded. This replica ignores tick records with those tokens. Otherwise no replica
-// would run a tick whose commit succeeded but whose replies were lost.
+// may have succeeded. This replica ignores tick records with those tokens.
 //
-// All Claimers of a Scheduler or Locker share one, so that it outlives a job that is removed and
-// added again. The zero value is empty.
+// Suppose that all nodes store the commit of 03:00, but their replies are lost. Every other replica
+// finds the tick taken. If this replica respected its own record too, no replica would run the
+// tick.
+//
+// All Claimers of a Scheduler or Locker share one Abandoned, so that the tokens outlive a job that
+// is removed and added again. The zero value is empty.
 type Abandoned struct {
 	mu      sync.Mutex // guards the fields below
 	expires map[string]time.Time

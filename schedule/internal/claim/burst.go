@@ -11,9 +11,9 @@ import (
 )
 
 // When many jobs are due at the same time, each replica claims a few at once, in its own random
-// order. It raises that number while the replicas do not collide. If all replicas claimed all jobs
-// at once, or in the same order, votes would split and the nodes could not answer in time. In a
-// test without these limits, three replicas ran only 30 of 5,000 jobs.
+// order. It claims more at once while the replicas do not collide. If all replicas claimed all
+// jobs at once, or in the same order, votes would split and the nodes could not answer in time. In
+// a test without these limits, three replicas ran only 30 of 5,000 jobs.
 
 // The initial and the maximum number of concurrent claims.
 const (
@@ -28,7 +28,7 @@ type Window struct {
 }
 
 // NewWindow returns the limit on concurrent claims that all Claimers of a Scheduler or Locker
-// share. It stops growing long before claims time out, because a longer queue at the nodes would
+// share. The limit stops growing long before claims time out. A longer queue at the nodes would
 // make a frequent job miss its tick.
 func NewWindow(nodeTimeout time.Duration) *Window {
 	slack := min(nodeTimeout, redlock.DefaultMinorityWait) / 8
@@ -42,18 +42,21 @@ func (r result) feedback() window.Result {
 	switch {
 	case r.grant != nil, errors.Is(r.err, ErrTickTaken):
 		return window.Succeeded
-	case r.final, r.wait > 0, r.cutOff: // the try says nothing about the load
+	case r.final, r.wait > 0, r.cutOff:
+		// The try says nothing about the load. For example, a try with 150 ms left times out on
+		// nodes that need 300 ms. If that halved the Window, the next ticks would queue for no
+		// reason.
 		return window.Neutral
 	case errors.As(r.err, &round) && quorum.FailedBySilence(round.Errs, round.Nodes):
 		return window.TimedOut
-	case r.unfinished: // it had the claim lock, so no other replica was in its way
+	case r.unfinished: // the try had the claim lock, so it has not collided with another replica
 		return window.Neutral
 	}
 	return window.Collided
 }
 
-// arrivals counts the calls of AwaitTurn and Claim. It is global because all Schedulers of a process
-// share the same CPUs.
+// arrivals counts the calls of AwaitTurn and Claim. It is global because all Schedulers of a
+// process share the same CPUs.
 var arrivals atomic.Uint64
 
 // awaitBurst delays the first claims until all ticks that are due at the same time have arrived.

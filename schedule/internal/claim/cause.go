@@ -9,11 +9,11 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/backend"
 )
 
-// Causes remembers why this replica last failed to start ticks of a job. That explains missed ticks
-// and decides nothing, so concurrent calls may lose a note.
+// Causes remembers why this replica last failed to start ticks of a job. A cause only explains a
+// missed tick, so it does not matter if concurrent calls lose a note.
 //
-// A report has a cause only if the reporting replica has tried to start the tick. It never stores
-// the source's error, which may hold secrets.
+// A report has a cause only if the reporting replica has tried to start the tick. Causes never
+// stores the source's error, which may hold secrets.
 type Causes struct {
 	latest        atomic.Pointer[causeNote]
 	quorumFailure atomic.Pointer[QuorumFailure]
@@ -33,6 +33,8 @@ type causeNote struct {
 // Note records why a try to start the tick with the given scheduled time has failed.
 func (c *Causes) Note(at time.Time, cause ledger.Cause) {
 	span := ledger.CauseSpan{Cause: cause, First: at.UnixMilli(), Last: at.UnixMilli()}
+	// Failures at 03:00 and 03:01 with the same cause form one span. If 03:02 runs and 03:03 fails
+	// again, a new span begins.
 	if old := c.latest.Load(); old != nil && old.Cause == cause && !old.ended {
 		span.First = min(span.First, old.First)
 		span.Last = max(span.Last, old.Last)

@@ -39,8 +39,11 @@ func (p *pace) replace(took time.Duration) {
 	p.at = time.Now()
 }
 
-// round returns how long the next round may take. An old round counts only as far as the nodes are
-// still as slow. Without it, each tick of an hourly job on slow nodes would waste a claim.
+// round returns how long the next round may take.
+//
+// Suppose that a round of an hourly job takes 700 ms at 03:00. If the nodes are still that slow at
+// 04:00, the round still counts, or each tick would waste its first claim. If the nodes have
+// recovered, their present round trip counts, or a dead replica would block the job for too long.
 func (p *pace) round(engine *quorum.Engine) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -62,18 +65,22 @@ func (c *Claimer) acquire(ctx context.Context, request quorum.Claim) quorum.Outc
 	out := c.Access.Engine.Acquire(ctx, request)
 	took := time.Since(sentAt)
 	round := took - out.Waited
+	// A failed raise of the fencing token counts too. If a round takes 1.2 s, a claim lock of 1 s
+	// expires before the raise arrives. Every further try would fail in the same way.
 	decided := out.Verdict == vote.Won || out.Verdict == vote.Held || out.RaiseFailed
 	if decided || out.Verdict == vote.Split {
 		c.Window.latest.replace(round)
 	}
-	if decided { // only a claim's first round waits for other nodes, so half of the TTL is enough
+	if decided {
+		// took includes a wait for nodes beyond the majority. Only a claim's first round has such a
+		// wait, so a TTL of twice that time is enough.
 		c.pace.record(max(round, 2*took/roundsPerTTL))
 	}
 	return out
 }
 
-// recordSlowCommit lengthens the next claim locks after a commit that has not counted. The claim
-// may have been too slow for its TTL, so all of its time counts as one round.
+// recordSlowCommit lengthens the next claim locks after a failed commit. The claim lock may have
+// expired too soon, so the whole time since the claim began counts as one round.
 func (c *Claimer) recordSlowCommit(out quorum.Outcome) {
 	c.pace.record(c.Access.Clock.Now().Since(out.Started))
 }

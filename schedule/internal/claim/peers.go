@@ -47,8 +47,10 @@ func (p *peers) ahead(r ranking, self string) bool {
 	})
 }
 
-// recordWinner adds the winner of a tick. If a different peer ranked first, that peer did not use
-// its head start and is dropped. A replica that has stopped therefore delays a job only once.
+// recordWinner adds the winner of a tick.
+//
+// Suppose that B ranks first for 03:00, but A wins. B has not used its head start, and may have
+// stopped. So B is dropped, and delays no further tick.
 func (p *peers) recordWinner(r ranking, winner string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -8,11 +8,13 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 )
 
-// A place is where a job's ticks stand in the queue for slots: at the first of the ticks that the
-// job has lost in a row, or else at their own time. Under overload, the jobs therefore take turns.
-// All replicas see the same ticks taken, so their queues have about the same order.
+// A place is a time that orders a job's ticks in the queue for slots. The earliest is served first.
 //
-// With only their own times, overload would always cost the jobs with the largest spread.
+// A tick's place is normally its scheduled time. But if a job got no slot at 01:05 and 02:05, its
+// tick of 03:05 has the place 01:05. Under overload, the jobs therefore take turns. Otherwise the
+// jobs with the largest spread would always come last, and miss every tick.
+//
+// All replicas see the same ticks taken, so their queues have about the same order.
 type place struct {
 	mu       sync.Mutex // guards the fields below
 	since    time.Time  // the oldest tick after the last one that was taken; zero if there is none
@@ -29,7 +31,8 @@ func (p *place) enter(at time.Time) time.Time {
 	return p.since
 }
 
-// needsHistory returns true once, unless a tick has been taken before.
+// needsHistory reports whether the caller should read the job's missed ticks from the nodes. It is
+// true only at the first call, and not after ResetPlace.
 func (p *place) needsHistory() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -48,6 +51,9 @@ func (c *Claimer) ResetPlace() {
 
 // firstMissed returns the first of the ticks that were missed in a row just before t, or else t's
 // time. It reads the nodes, so that a job's place survives a deploy or an edit.
+//
+// If 01:05 and 02:05 were missed, the result for 03:05 is 01:05. A manual run at 02:30 does not
+// change that, because the job's ticks have still had no turn.
 func (c *Claimer) firstMissed(ctx context.Context, t Tick) time.Time {
 	// The place is only a hint, so errors do not matter.
 	history, _, _ := c.Access.Engine.Jobs().ReadTicks(ctx, c.Job, minHistory)

@@ -68,9 +68,9 @@ func (r *Recorder) Announce(w quorum.Announcement) (sent <-chan struct{}) {
 	return r.engine.Jobs().Announce(w)
 }
 
-// CopyResults sends run results that some nodes lack to all nodes, while a node is joining.
-// Replicas with the previous list of nodes do not write to the new nodes. CopyResults does not
-// block.
+// CopyResults copies run results to the nodes that lack them, but only while a node is joining. It
+// does not block. A replica with the previous list of nodes stores its results only on the old
+// nodes.
 func (r *Recorder) CopyResults(read ledger.Snapshot) {
 	if !r.KeepsResults() || r.engine.Joining() == 0 {
 		return

@@ -20,13 +20,19 @@ func (c *Claimer) AwaitTurn(ctx context.Context, t Tick) error {
 	if wait := c.slowDelayLeft(t); seen.Owner == "" && wait > 0 {
 		c.sleep(ctx, wait)
 	}
+	// Suppose that a replica stops just as 03:00 is due. A peer will run the tick, so there is
+	// nothing to report. A replica without peers goes on to Claim, whose error says that the tick
+	// has not run.
 	if seen.Owner == "" && ctx.Err() != nil && c.Rank.HasPeers() {
 		return ErrTurnCanceled
 	}
 	return c.sightingError(t, seen)
 }
 
-// sightingError returns an error that matches ErrTickTaken if seen shows that, and otherwise nil.
+// sightingError returns an error that matches ErrTickTaken if seen shows that the tick is taken.
+//
+// The record of this replica's abandoned commit does not count. A tick with such a record may be
+// waiting for a slot again, and no other replica can start it.
 func (c *Claimer) sightingError(t Tick, seen roster.Sighting) error {
 	if seen.Owner == "" || c.IsAbandoned(seen.Owner) {
 		return nil
