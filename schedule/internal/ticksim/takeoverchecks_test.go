@@ -306,9 +306,11 @@ func (s *takeoverScene) excuseLoss(run gocronCall, plain *takeoverScene) string 
 			run.asked < leader.ended+time.Second {
 			return "a leader that doubted its queue had just resigned, and no standby followed"
 		}
-		// A call that has waited for its election leaves the mark of its answer, not of its question.
+		// In seed 262230428, a fast leader starts its tick of 08.2 when its clock shows 08.6, and then
+		// steps down. The guard after that mark refuses its successor's ticks of 08.4 and 08.6.
+		reached := min(c.answered+c.skew, c.clock()+guard)
 		if s.kind == wrongClocks && c.err == nil && c.by != leader.by && c.asked < run.asked &&
-			c.answered+c.skew >= due {
+			reached >= due {
 			return "an earlier leader's fast clock had reached it"
 		}
 		if c.gocronTick == tick && c.by == leader.by && c.option && s.seemsQueued(c) {
