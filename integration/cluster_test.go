@@ -40,7 +40,7 @@ func sendWith(t *testing.T, c *redis.Client, limit time.Duration, command ...any
 
 func isTimeout(err error) bool {
 	var timeout net.Error
-	return errors.Is(err, context.DeadlineExceeded) || errors.As(err, &timeout) && timeout.Timeout()
+	return errors.Is(err, context.DeadlineExceeded) || (errors.As(err, &timeout) && timeout.Timeout())
 }
 
 func TestNodeRestartsAtTheSameAddress(t *testing.T) {
@@ -73,7 +73,7 @@ func TestNodeRestartsAtTheSameAddress(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := sendTo(t, addr, "GET", "k")
-		if got != tc.want || err != nil && !errors.Is(err, redis.Nil) {
+		if got != tc.want || (err != nil && !errors.Is(err, redis.Nil)) {
 			t.Errorf("%s: got %v, %v; want %v", name, got, err, tc.want)
 		}
 		if n.Addr() != addr {

@@ -121,7 +121,7 @@ func (h *history) operations() (operations []porcupine.Operation) {
 			porcupine.Operation{ClientId: e.Client, Input: e, Call: e.Call, Return: e.Return})
 		if k := (hold{name: e.Name, token: e.Token}); e.Kind == kindEnded {
 			last[k] = entry{}
-		} else if known, ok := last[k]; !ok || known.Kind != "" && known.Return < e.Return {
+		} else if known, ok := last[k]; !ok || (known.Kind != "" && known.Return < e.Return) {
 			last[k] = e
 		}
 	}

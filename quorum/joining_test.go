@@ -106,7 +106,7 @@ func TestAnotherListIsUnsafeUnlessANodeIsJoining(t *testing.T) {
 				for other, w := range watches {
 					got := w.Unsafe()
 					warns := len(got) == 1 && strings.HasPrefix(got[0].Warning(), other)
-					if joining == 0 && !warns || joining != 0 && len(got) > 0 {
+					if (joining == 0 && !warns) || (joining != 0 && len(got) > 0) {
 						t.Errorf("beside %s: got the unsafe lists %+v", other, got)
 					}
 				}

@@ -230,8 +230,8 @@ func TestLeaderReturnsInTime(t *testing.T) {
 		until := time.Now().Add(20 * time.Millisecond)
 		out := f.Acquire(context.Background(), quorum.Claim{
 			Name: "a", Token: vote.NewToken("test"), TTL: ttl, Deadline: until})
-		if late := time.Since(until); late > 0 || out.Verdict != vote.NoQuorum && late < 0 &&
-			out.Verdict != vote.Split {
+		if late := time.Since(until); late > 0 || (out.Verdict != vote.NoQuorum && late < 0 &&
+			out.Verdict != vote.Split) {
 			t.Errorf("%v, %v after its deadline", out.Verdict, late)
 		}
 		f.nodes[2].Refuse("")

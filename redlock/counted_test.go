@@ -47,7 +47,7 @@ func whyItCounts(p proof, d doubt, cfg redlock.Config) string {
 		return "the node is healthy"
 	case d == knownDuplicate:
 		return ""
-	case cfg.TrustReplicas && (d == oldPrimary || d == promotedReplica && p.basis == heldKey):
+	case cfg.TrustReplicas && (d == oldPrimary || (d == promotedReplica && p.basis == heldKey)):
 		return "the user vouches that the node has only one primary"
 	case p.basis == heldKey && d == restartWithData:
 		return "no other server has a copy of the key, so the node has granted the lock to no rival"

@@ -42,7 +42,7 @@ func TestObserver(t *testing.T) {
 		ops := map[string]int{}
 		for _, x := range events.roundLog {
 			ops[x.Op]++
-			if x.Nodes != 3 || x.Err == nil && x.Votes < 2 {
+			if x.Nodes != 3 || (x.Err == nil && x.Votes < 2) {
 				t.Errorf("unexpected round %+v", x)
 			}
 		}

@@ -57,7 +57,7 @@ func TestEachCallWithoutItsLockFailsOnce(t *testing.T) {
 				err := call()
 				e := f.onlyEvent(failed)
 				if e.Err != err || e.Took != time.Since(began) ||
-					errors.Is(err, redlock.ErrHeld) && e.Name != "k" && e.Name != "l" {
+					(errors.Is(err, redlock.ErrHeld) && e.Name != "k" && e.Name != "l") {
 					f.Errorf("%s, %s: got %+v, want a held name, %v and %v", name, state, e,
 						time.Since(began), err)
 				}

@@ -243,8 +243,8 @@ func TestRealEachRemedyWorks(t *testing.T) {
 type variant struct{ ownClient, later bool }
 
 func (c remedyCase) allows(v variant) bool {
-	wrongTime := c.onlyAtStart && v.later || c.onlyLater && !v.later
-	wrongClient := c.onlyAddrs && v.ownClient || c.onlyOwnClient && !v.ownClient
+	wrongTime := (c.onlyAtStart && v.later) || (c.onlyLater && !v.later)
+	wrongClient := (c.onlyAddrs && v.ownClient) || (c.onlyOwnClient && !v.ownClient)
 	return !wrongTime && !wrongClient
 }
 
@@ -305,7 +305,7 @@ func (s *scene) wantAdviceInLog(skip int, c remedyCase) {
 	wanted := regexp.MustCompile(c.advice)
 	waitUntil(s.T, "the log has the outage and the advice "+c.advice, func() bool {
 		log := s.log.String()[skip:]
-		return c.advice == "" || strings.Contains(log, "quorum lost") && wanted.MatchString(log)
+		return c.advice == "" || (strings.Contains(log, "quorum lost") && wanted.MatchString(log))
 	})
 	const nothing = "^$"
 	allowed := cmp.Or(c.advice, nothing) + "|" + cmp.Or(c.also, nothing)

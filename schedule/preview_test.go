@@ -45,7 +45,7 @@ func TestCheckHasTextsForACustomer(t *testing.T) {
 			_, err := r.Check(j, 1)
 			input, ok := errors.AsType[*InputError](err)
 			if !errors.Is(err, redlock.ErrInvalid) || ok != (want != "") ||
-				ok && (!strings.HasSuffix(input.Reason, want) || strings.Contains(input.Reason, "redlock")) {
+				(ok && (!strings.HasSuffix(input.Reason, want) || strings.Contains(input.Reason, "redlock"))) {
 				t.Errorf("got %v (%#v), want a reason that ends with %q", err, input, want)
 			}
 		}

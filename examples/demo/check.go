@@ -190,7 +190,7 @@ func (v *verdict) checkTokens(records []entry) {
 	last := make(map[string]entry)
 	runs := slices.DeleteFunc(slices.Clone(records), func(e entry) bool {
 		return e.Kind != "run" || e.Request != "" || e.Job == newsletter.name ||
-			e.Job == prices.name && e.Again
+			(e.Job == prices.name && e.Again)
 	})
 	slices.SortStableFunc(runs, func(a, b entry) int { return cmp.Compare(a.At, b.At) })
 	for _, e := range runs {

@@ -21,7 +21,7 @@ type term struct {
 func findTerms(records []entry, faults []fault) (terms []term) {
 	for _, e := range records {
 		if last := len(terms) - 1; last >= 0 && terms[last].to.IsZero() &&
-			(e.Kind == "leader" || e.Kind == "standby" && e.replica == terms[last].replica) {
+			(e.Kind == "leader" || (e.Kind == "standby" && e.replica == terms[last].replica)) {
 			terms[last].to = e.received
 		}
 		if e.Kind == "leader" {

@@ -52,7 +52,7 @@ func (v *verdict) checkRepeats(j *jobVerdict, runs []taskRun, lastAction time.Ti
 func (v *verdict) allowsRepeats(runs []taskRun) bool {
 	for i, next := range runs[1:] {
 		before := runs[i]
-		if next.Token <= before.Token || before.succeeded() && !v.mayLackResult(before) {
+		if next.Token <= before.Token || (before.succeeded() && !v.mayLackResult(before)) {
 			return false
 		}
 	}

@@ -75,7 +75,7 @@ const premise = "All replicas have the same jobs. A tick is one scheduled time o
 func (s *cluster) replicaStates() (all []member) {
 	leader := s.leader()
 	for _, r := range s.replicas {
-		if len(s.replicas) <= 9 || r.state != "killed" && r.state != "stopped" {
+		if len(s.replicas) <= 9 || (r.state != "killed" && r.state != "stopped") {
 			all = append(all, member{Name: r.name, Number: numberOf(r.name),
 				State: r.state, Leads: r.name == leader})
 		}

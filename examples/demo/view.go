@@ -132,7 +132,7 @@ const maxLines = 19
 func (v *view) draw() {
 	lines := []string{bold("quorumlock demo") + "  " + v.progress(), v.nodeLine(), ""}
 	for _, r := range v.cluster.replicas {
-		if len(v.cluster.replicas) <= 6 || r.state != "killed" && r.state != "stopped" {
+		if len(v.cluster.replicas) <= 6 || (r.state != "killed" && r.state != "stopped") {
 			lines = append(lines, v.replicaLine(r))
 		}
 	}

@@ -64,8 +64,8 @@ func TestJudgeFindsEachViolation(t *testing.T) {
 		}
 		v := j.judge(events)
 		got := slices.Concat(v.faults, v.silent)
-		if tc.want == "" && len(got) > 0 ||
-			tc.want != "" && (len(got) != 1 || !strings.Contains(got[0], tc.want)) {
+		if (tc.want == "" && len(got) > 0) ||
+			(tc.want != "" && (len(got) != 1 || !strings.Contains(got[0], tc.want))) {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}

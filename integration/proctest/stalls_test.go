@@ -27,8 +27,8 @@ func TestStalledProcessesRunOrReportEachTickOfASecond(t *testing.T) {
 		reported := slices.DeleteFunc(c.eventsOf("reported", ""),
 			func(e event) bool { return e.Tick.At.Before(due[0]) })
 		return len(open) == 0 ||
-			len(reported) >= len(open) && slices.ContainsFunc(reported,
-				func(e event) bool { return !e.Tick.At.Before(open[len(open)-1]) })
+			(len(reported) >= len(open) && slices.ContainsFunc(reported,
+				func(e event) bool { return !e.Tick.At.Before(open[len(open)-1]) }))
 	})
 	c.Logf("%d of %d ticks ran", len(due)-len(c.without("began", due)), len(due))
 }

@@ -189,9 +189,9 @@ func TestCheckTicks(t *testing.T) {
 			t.Parallel()
 			res := checkTicks(noon, after(2), tc.records, []fault{tc.fault}, tc.stalls)
 			accepted := tc.want == ""
-			if accepted && len(res.violations) > 0 ||
-				!accepted && (len(res.violations) != 1 ||
-					!strings.Contains(res.violations[0], tc.want)) {
+			if (accepted && len(res.violations) > 0) ||
+				(!accepted && (len(res.violations) != 1 ||
+					!strings.Contains(res.violations[0], tc.want))) {
 				t.Errorf("got %q, want %q", res.violations, tc.want)
 			}
 			if tc.why == "" {

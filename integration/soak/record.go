@@ -79,7 +79,7 @@ func refusedRecord(tick schedule.Tick, err error) record {
 	}
 	// No sentinel error separates a tick that another replica skipped from one that it ran.
 	if errors.Is(err, schedule.ErrTickOverlap) ||
-		r.Why == taken && strings.Contains(r.Text, "skipped:") {
+		(r.Why == taken && strings.Contains(r.Text, "skipped:")) {
 		r.Why = skipped
 	}
 	var round *redlock.RoundError

@@ -93,7 +93,7 @@ func (res *jobResult) candidateAt(at time.Time, faults []fault) *candidate {
 	for _, f := range faults {
 		if f.mayAffect(run.receivedAt) && (f.process == run.Replica || len(f.nodes) >= quorum) {
 			affected = true
-			c.required = c.required || f.kills() && !res.done[ms]
+			c.required = c.required || (f.kills() && !res.done[ms])
 		}
 	}
 	if c.started = true; affected {

@@ -176,7 +176,7 @@ func TestHistoryStartsWhereAMajorityHasData(t *testing.T) {
 		{"no node knows the job", []node{{}, {}, {}}, 0},
 	} {
 		got := MergeJob(jobsOf(c.nodes...), 9).Since
-		if got.IsZero() != (c.want == 0) || c.want != 0 && got.UnixMilli() != c.want {
+		if got.IsZero() != (c.want == 0) || (c.want != 0 && got.UnixMilli() != c.want) {
 			t.Errorf("%s: got %v, want %v", c.name, got, time.UnixMilli(c.want).UTC())
 		}
 	}

@@ -64,7 +64,7 @@ func TestScheduleSinceAndPrunedUpTo(t *testing.T) {
 		r := snapshotOf(c.nodes...)
 		scheduleSince, since := r.ScheduleSince("daily"), r.PrunedUpTo()
 		if scheduleSince.IsZero() != (c.scheduleSince == 0) ||
-			c.scheduleSince != 0 && scheduleSince.UnixMilli() != c.scheduleSince {
+			(c.scheduleSince != 0 && scheduleSince.UnixMilli() != c.scheduleSince) {
 			t.Errorf("%s: ScheduleSince is %v, want %d ms", c.name, scheduleSince, c.scheduleSince)
 		}
 		if since.UnixMilli() != c.since {

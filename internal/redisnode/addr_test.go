@@ -232,7 +232,7 @@ func TestPasswordsThatNeedEscapes(t *testing.T) {
 	} {
 		err := redisnode.CheckAddr("redis://:" + password + "@127.0.0.1:1")
 		if got := fmt.Sprint(err); !strings.HasSuffix(got, want) || strings.Contains(got, "hunter2") ||
-			want == "" && err != nil {
+			(want == "" && err != nil) {
 			t.Errorf("with the password %q: got %s, want %q at the end", password, got, want)
 		}
 	}

@@ -23,7 +23,7 @@ func TestOnlyOtherServersWithoutTheDefaultSectionGetABareInfo(t *testing.T) {
 			var gotBare atomic.Bool
 			mini.Server().SetPreHook(func(peer *server.Peer, command string, args ...string) bool {
 				switch {
-				case command != "INFO" || len(args) > 0 && reply == "":
+				case command != "INFO" || (len(args) > 0 && reply == ""):
 					return false
 				case len(args) > 0:
 					peer.WriteRaw(reply)

@@ -72,7 +72,7 @@ func parseMember(field any, origin string) (member redis.ClusterNode, ok bool) {
 	}
 	member.Addr = memberAddr(host, port, origin)
 	return member, len(host) < 256 && !strings.ContainsFunc(host, func(r rune) bool {
-		return r > 127 || !isLetter(r) && !strings.ContainsRune("0123456789-_.:%", r)
+		return r > 127 || (!isLetter(r) && !strings.ContainsRune("0123456789-_.:%", r))
 	})
 }
 

@@ -105,7 +105,7 @@ func (e exposure) check(t *testing.T, seed uint64) {
 func (e exposure) mayUse(addrs []string) bool {
 	invalid := func(addr string) bool { return redisnode.CheckAddr(addr) != nil }
 	foreign := func(addr string) bool { return !redisnode.SameAddr(addr, e.node) }
-	return slices.ContainsFunc(addrs, invalid) || e.connects && !slices.ContainsFunc(addrs, foreign)
+	return slices.ContainsFunc(addrs, invalid) || (e.connects && !slices.ContainsFunc(addrs, foreign))
 }
 
 func (e exposure) inConfig() {

@@ -93,7 +93,7 @@ func TestAnswersOfTheSourceThatAreProbablyWrongAreShown(t *testing.T) {
 				}
 				get(f, metrics, "/").has("contradicted_rows 0", "vanished_rows 0", "future_rows 0")
 				if got := log.String(); !strings.Contains(got, c.text) ||
-					c.text == "" && strings.Contains(got, "the source") {
+					(c.text == "" && strings.Contains(got, "the source")) {
 					f.Errorf("got the log %q, want %q", got, c.text)
 				}
 			})

@@ -33,8 +33,8 @@ func (m *model) handleCommit(s State, k, i int, steps *search.Steps[State]) {
 		field = &n.retry
 	}
 	wasLost := n.lost != 0 && a.intent != toReportLost
-	if wasLost && m.Rules.CommitSeesEnd || m.hasResult(n, a) ||
-		*field != 0 && s.attempts[*field-1].token > a.token {
+	if (wasLost && m.Rules.CommitSeesEnd) || m.hasResult(n, a) ||
+		(*field != 0 && s.attempts[*field-1].token > a.token) {
 		steps.Add(s, "node %d refuses %s's commit", i+1, m.names[k])
 		return
 	}
@@ -127,5 +127,5 @@ func (m *model) nodeFaults(s State, i int, steps *search.Steps[State]) {
 func (n *node) loseData(claims bitset.Set, detectable bool) {
 	n.owner, n.record, n.lost, n.retry, n.ended = 0, 0, 0, 0, false
 	n.quarantined, n.lostGrants = true, claims
-	n.wiped = n.wiped || detectable && !n.behind
+	n.wiped = n.wiped || (detectable && !n.behind)
 }

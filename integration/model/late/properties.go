@@ -64,7 +64,7 @@ func (m *model) shouldProgress(st search.Stuck[State]) bool {
 		records := s.count(func(n *node) bool { return n.record == by && !n.wiped })
 		lost := s.count(func(n *node) bool { return n.lost == by && !n.wiped })
 		closing := s.attempts[by-1].intent != toRun || m.isOld(int(by)-1)
-		if closing && records > 0 && records+wiped >= quorum || lost > 0 && lost+wiped >= quorum {
+		if (closing && records > 0 && records+wiped >= quorum) || (lost > 0 && lost+wiped >= quorum) {
 			return false
 		}
 	}

@@ -94,7 +94,7 @@ func (m *model) canGrant(s *State, set bitset.Set, late bool) bool {
 	grant := 0
 	for i := range s.nodes {
 		n := &s.nodes[i]
-		can := n.owner == 0 && !n.quarantined && (!n.behind || late && !m.Rules.NotBeforeDue)
+		can := n.owner == 0 && !n.quarantined && (!n.behind || (late && !m.Rules.NotBeforeDue))
 		switch {
 		case set.Has(i) && !can, m.AllNodes && can && !set.Has(i):
 			return false
@@ -193,7 +193,7 @@ func (m *model) read(s *State, k int, set bitset.Set) (r reading) {
 // effectiveOwner returns the attempt that attempt k attributes a record to. It returns 0 if k's own
 // replica wrote the record and did not act on it.
 func (m *model) effectiveOwner(s *State, k int, by attemptID) attemptID {
-	if by == 0 || m.Rules.OwnAttempts && m.knowsIdle(s, m.replica(k), by) {
+	if by == 0 || (m.Rules.OwnAttempts && m.knowsIdle(s, m.replica(k), by)) {
 		return 0
 	}
 	return by
@@ -264,7 +264,7 @@ func (m *model) finishCommit(s State, k int, steps *search.Steps[State]) {
 			steps.Add(t, "%s has committed, and REPORTS the tick", m.names[k])
 		}
 	}
-	if !valid || accepted < quorum && inFlight == 0 {
+	if !valid || (accepted < quorum && inFlight == 0) {
 		m.leave(&s, k)
 		steps.Add(s, "%s could not commit", m.names[k])
 	}

@@ -36,8 +36,8 @@ func (m *model) intactNodes(s *State, set bitset.Set) bitset.Set {
 // run's record because it records a retry.
 func (m *model) hasResult(n *node, a attempt) bool {
 	isFirstRun := a.earlier == 0 && a.intent != toReportLost
-	return m.Runs > 0 && n.ended && m.Rules.NotAfterEnd || isFirstRun && n.retry != 0 &&
-		m.Rules.CommitSeesEnd
+	return (m.Runs > 0 && n.ended && m.Rules.NotAfterEnd) || (isFirstRun && n.retry != 0 &&
+		m.Rules.CommitSeesEnd)
 }
 
 // checkRetryStart returns the violation that occurs if attempt k starts the tick now, if any.

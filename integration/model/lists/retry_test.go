@@ -16,7 +16,7 @@ func TestADeployCanBeRepeatedOnEmptiedNodes(t *testing.T) {
 			again, before := c[i], c[i-1].List
 			again.Empty = slices.DeleteFunc(slices.Clone(again.Addrs), func(a string) bool {
 				return slices.Contains(again.Joining, a) ||
-					slices.Contains(before.Addrs, a) && !slices.Contains(before.Joining, a)
+					(slices.Contains(before.Addrs, a) && !slices.Contains(before.Joining, a))
 			})
 			retries = append(retries,
 				slices.Concat(c[:i+1], []nodeplan.Deploy{{List: before}, again}, c[i+1:]))

@@ -31,7 +31,7 @@ func (m *model) name(s State, deploy int) listName { return listName{m.changes[s
 // prepare does the operator's actions before the next deploy.
 func (m *model) prepare(s State, st *steps) {
 	c := m.changes[s.change]
-	if s.ready || int(s.deploy)+1 == len(c) || s.isRolling() && m.Rules.OneDeployAtATime {
+	if s.ready || int(s.deploy)+1 == len(c) || (s.isRolling() && m.Rules.OneDeployAtATime) {
 		return
 	}
 	d, used := c[s.deploy+1], m.used[s.change][s.deploy]

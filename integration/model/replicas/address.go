@@ -40,7 +40,7 @@ func (m *model) addressSteps(s State, i int, steps *search.Steps[State]) {
 
 // moveAddress adds the move of the address to the current primary p.
 func (m *model) moveAddress(s State, p int, steps *search.Steps[State]) {
-	inTime := m.Address == MovesLate || m.Address.isPrompt() && s.delay <= wait
+	inTime := m.Address == MovesLate || (m.Address.isPrompt() && s.delay <= wait)
 	switch {
 	case inTime && m.Address == MovesUnevenly:
 		s.servers[p].route.addressed = true
@@ -88,7 +88,7 @@ func (m *model) settleRoutes(s *State) {
 			v.route.addressed = v.isPrimary()
 		}
 		stay := v.isPrimary() || m.allows(Detaches)
-		v.route.clients = v.route.addressed || v.route.clients && stay
+		v.route.clients = v.route.addressed || (v.route.clients && stay)
 	}
 	if !m.Address.isPrompt() || !s.hasReasonToMove() {
 		s.delay = 0

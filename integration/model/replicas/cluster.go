@@ -43,7 +43,7 @@ func (m *model) listReplaced(s *State, p int) {
 func (m *model) hasUnlisted(s *State) bool {
 	bit := s.servers[s.current()].bit()
 	return m.Cluster && s.has(func(v *server) bool {
-		return v.role == replaced || v.role == replica && v.listing.asReplica&bit == 0
+		return v.role == replaced || (v.role == replica && v.listing.asReplica&bit == 0)
 	})
 }
 

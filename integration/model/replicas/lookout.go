@@ -41,7 +41,7 @@ func (m *model) settleLookout(s *State, p int) {
 	stays := m.Rules.StaysUnsettled && (mayMove || moved)
 	// A health check that misses no server records the majority, and so ends the wait.
 	missed := l.missingFor == checkEvery || v.watch.hasWaited(checkEvery)
-	l.unsettled = missed || l.unsettled && stays
+	l.unsettled = missed || (l.unsettled && stays)
 	if l.unsettled && l.movedFor == checkEvery {
 		v.route.clients = false
 		*l = lookout{}

@@ -24,7 +24,7 @@ const (
 
 // hasWaited reports whether the first check without a majority is at least this old.
 func (w watch) hasWaited(duration uint8) bool {
-	return w.phase == quarantined || w.phase == waiting && w.left+duration <= wait
+	return w.phase == quarantined || (w.phase == waiting && w.left+duration <= wait)
 }
 
 // check records that primary p has its majority, or that a check without it counts.
@@ -66,7 +66,7 @@ func (m *model) advance(w *watch) {
 		}
 	}
 	restarts := m.Rules.GapRestartsQuarantine && w.phase == quarantined && w.age >= quarantine
-	if w.phase == waiting && w.left == 0 || restarts {
+	if (w.phase == waiting && w.left == 0) || restarts {
 		w.phase = quarantined
 		if m.Rules.QuarantineBeforeRecount {
 			w.left = quarantine

@@ -93,6 +93,6 @@ func (m *model) refuses(s *State, n *node, k token) bool {
 	case toReportLost:
 		return n.ended
 	default:
-		return n.result > k || n.expired && c.request == 0 && m.Rules.NotAfterDeadline
+		return n.result > k || (n.expired && c.request == 0 && m.Rules.NotAfterDeadline)
 	}
 }

@@ -79,7 +79,7 @@ func (m *model) checkAnswers(s *State) violation {
 // their data.
 func (m *model) checkReaders(s *State) violation {
 	for k := s.newest; k > 0; k-- {
-		if s.claims[k].intent != toRerun || !s.hasRun(k) && size(s.withRecord(k)) < quorum {
+		if s.claims[k].intent != toRerun || (!s.hasRun(k) && size(s.withRecord(k)) < quorum) {
 			continue
 		}
 		kept := s.where(func(n *node) bool { return n.record >= k })

@@ -48,7 +48,7 @@ func (m *model) claimForRequests(s *State, set, own bitset.Set, steps *search.St
 			ignored = upTo(s.newest)
 		}
 		_, free := s.decide(set, read, ignored)
-		if !free || m.Rules.StopIfSuperseded && s.isSuperseded(r, set) {
+		if !free || (m.Rules.StopIfSuperseded && s.isSuperseded(r, set)) {
 			continue
 		}
 		if m.Rules.KeepPossibleRun &&

@@ -104,7 +104,7 @@ func (m *model) decide(s State, k int, steps *search.Steps[State]) {
 				m.names[k], a.tick)
 		}
 	}
-	if owns < quorum && asked == 0 || !valid {
+	if (owns < quorum && asked == 0) || !valid {
 		s.attempts[k].phase = over
 		s.claims.Remove(k)
 		steps.Add(s, "%s did not get the claim of T%d", m.names[k], s.attempts[k].tick)
@@ -158,7 +158,7 @@ func (m *model) finishCommit(s State, k int, steps *search.Steps[State]) {
 		t.runs[tick]++
 		steps.Add(t, "%s RUNS T%d", m.names[k], tick)
 	}
-	if !valid || rejected >= quorum || inFlight == 0 && committed < need {
+	if !valid || rejected >= quorum || (inFlight == 0 && committed < need) {
 		s.attempts[k].phase = over
 		s.claims.Remove(k)
 		steps.Add(s, "%s could not commit T%d", m.names[k], tick)

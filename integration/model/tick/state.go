@@ -172,7 +172,7 @@ func (n *node) less(o *node) bool {
 	for k := range n.answers {
 		a, b := n.answers[k], o.answers[k]
 		if a != b {
-			return a.kind < b.kind || a.kind == b.kind && a.record < b.record
+			return a.kind < b.kind || (a.kind == b.kind && a.record < b.record)
 		}
 	}
 	return false

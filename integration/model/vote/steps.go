@@ -119,7 +119,7 @@ func (m *model) best(held [maxAttempts + 1]int, k int) holder {
 			continue
 		}
 		tie = tie || held[h] == held[holderOf(k)]
-		if held[h] > held[best] || held[h] == held[best] && h < best {
+		if held[h] > held[best] || (held[h] == held[best] && h < best) {
 			best = h
 		}
 	}

@@ -137,7 +137,7 @@ func (f *Faults) losesPublished() bool { return f.loses(&f.losePublished) }
 func (f *Faults) loses(lose *func() bool) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.partitioned || *lose != nil && (*lose)()
+	return f.partitioned || (*lose != nil && (*lose)())
 }
 
 func (f *Faults) isDown() bool {

@@ -54,7 +54,7 @@ func (v *view) zadd(key string, args []string) lua.LValue {
 	}
 	_, exists := v.hget(key, name)
 	write := v.err == nil &&
-		!(exists && slices.Contains(options, "NX") || !exists && slices.Contains(options, "XX"))
+		!((exists && slices.Contains(options, "NX")) || (!exists && slices.Contains(options, "XX")))
 	increment := slices.Contains(options, "INCR")
 	if write {
 		e := v.hashToWrite(key)

@@ -61,7 +61,7 @@ var failoverCases = []testCase{
 			f.setServers(c.servers)
 			reply := f.admitWith(c.dataset, time.Minute, c.mode, script.Done)
 			got, has := f.Data.HGet(f.keys.Node, "overlap")
-			if has != c.want || has && got != digits(micros(reply.Time+lag)) {
+			if has != c.want || (has && got != digits(micros(reply.Time+lag))) {
 				f.Errorf("%s at %d: got the overlap %q, want one: %v", c.event, micros(reply.Time),
 					got, c.want)
 			}

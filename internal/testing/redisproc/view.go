@@ -84,7 +84,7 @@ func (c *Cluster) agreedView(ctx context.Context, members Nodes) (view, error) {
 			got, want := v[c.ids[other]], agreed[c.ids[other]]
 			sameRole := got.primary != "" && got.primary == want.primary
 			if !slices.Equal(got.ranges, want.ranges) ||
-				!sameRole && slices.Contains(members, other) {
+				(!sameRole && slices.Contains(members, other)) {
 				return nil, fmt.Errorf("%s knows %s as %v, and %s as %v",
 					n.Addr(), other.Addr(), got, members[0].Addr(), want)
 			}

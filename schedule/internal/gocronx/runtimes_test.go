@@ -134,7 +134,7 @@ func TestBusySchedulerIsAskedAgain(t *testing.T) {
 			return listOf(10)(n)
 		}
 		got, err := AwaitDue(t.Context(), list, func() time.Time { return moment(10 + 10*calls) })
-		if !errors.Is(err, want) || err == nil && !got.Due.Equal(moment(10)) {
+		if !errors.Is(err, want) || (err == nil && !got.Due.Equal(moment(10))) {
 			t.Errorf("busy %d times: got %v, %v; want the first tick, or %v", busy, got.Due, err, want)
 		}
 	}

@@ -97,7 +97,7 @@ func (k *tick) isMissed() bool {
 		return false
 	case schedule.FateNoResult: // a listener has skipped its run, which may have been a catch-up
 		isLate := k.stored.Began.Sub(k.stored.Tick.At) > k.due()-k.at+grace
-		return len(k.reports) > 0 || len(k.fired()) == 0 && isLate
+		return len(k.reports) > 0 || (len(k.fired()) == 0 && isLate)
 	}
 	return !k.manual
 }

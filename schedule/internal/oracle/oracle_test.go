@@ -55,7 +55,7 @@ func checkSeeds(t *testing.T, usualCount uint64, trialOf func(seed uint64, repli
 			t.Run(fmt.Sprintf("seed=%d/replicas=%d", seed, replicas), func(t *testing.T) {
 				trial := trialOf(seed, replicas)
 				checkTrial(t, seed, trial)
-				isRacy = isRacy || !t.Failed() && len(trial.mismatches) > 0
+				isRacy = isRacy || (!t.Failed() && len(trial.mismatches) > 0)
 				maps.Copy(used, trial.used)
 			})
 		}

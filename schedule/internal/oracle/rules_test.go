@@ -226,7 +226,7 @@ func (a *audit) describes(stored schedule.TickRecord, r run) bool {
 	want := schedule.FateSucceeded
 	switch {
 	case r.ending == killed, r.ending == interrupted && isRepeatable:
-		return stored.Fate == schedule.FateLost || isRepeatable && stored.Fate == schedule.FateOpen
+		return stored.Fate == schedule.FateLost || (isRepeatable && stored.Fate == schedule.FateOpen)
 	case r.failed, r.ending == interrupted:
 		want = schedule.FateFailed
 	case r.ending == endedEarly:
@@ -293,7 +293,7 @@ func (a *audit) checkLog() {
 func (a *audit) isUntroubled() bool {
 	j := a.job
 	needsAdvice := j.isRefused() || j.Twin != 0 || j.Signature == requestContext ||
-		a.Repeats && !a.repeats(j)
+		(a.Repeats && !a.repeats(j))
 	hasManualRuns := a.asksForManualRuns() || len(a.commands) > 0
 	if slices.ContainsFunc(a.runs, run.returnedAtExit) {
 		return false

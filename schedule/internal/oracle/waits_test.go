@@ -58,7 +58,7 @@ func (a *audit) awaitsOwnRun(r run, at time.Duration) bool {
 // process. Such a call holds a slot of the limit. The calls of other jobs are skipped instead.
 func (a *audit) mayWaitFor(p *process, r run, at time.Duration) bool {
 	j := r.version.job
-	takesTurns := j.isOneTime() || j.AtStart && j.Runs > 0
+	takesTurns := j.isOneTime() || (j.AtStart && j.Runs > 0)
 	hasJob := func(v *version) bool { return v.process == p && v.Name == j.Name && v.isUp(at, at) }
 	return takesTurns && r.started.Tick.Manual && slices.ContainsFunc(a.fleet, func(x *replica) bool {
 		return slices.ContainsFunc(x.versions, hasJob)
@@ -151,7 +151,7 @@ func (a *audit) holdsUp(k *tick, p *process, when period) bool {
 	awaitsRepeat := slices.ContainsFunc(a.runs, func(r run) bool {
 		repeatsOlder := r.started.Tick.Attempt > 1 && r.started.Tick.At.Before(a.at(k.at))
 		startsSoon := period{r.start - scanInterval, r.start}.meets(when)
-		return repeatsOlder && (startsSoon || isPutOff && r.start > when.end)
+		return repeatsOlder && (startsSoon || (isPutOff && r.start > when.end))
 	})
 	return isDropped || awaitsRepeat || a.gave(pause, when) || a.hasOtherRun(k, when)
 }

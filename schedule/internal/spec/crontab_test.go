@@ -44,7 +44,7 @@ func FuzzCrontab(f *testing.F) {
 			return
 		}
 		if e, ok := errors.AsType[*Error](err); !ok ||
-			goName.MatchString(e.Reason) && !goName.MatchString(text) {
+			(goName.MatchString(e.Reason) && !goName.MatchString(text)) {
 			t.Errorf("%q: got %v, want a reason for the author", text, err)
 		}
 		message := err.Error()
@@ -67,7 +67,7 @@ func checkTimes(t *testing.T, s Spec, last time.Time) {
 	theirs := gocron.NewDefaultCron(true)
 	compare := tab.zone == "" && theirs.IsValid(tab.fields, time.UTC, last) == nil
 	for _, at := range s.NextTimes(last, 15) {
-		if !at.After(last) || !at.Before(gocronx.Never) || compare && !at.Equal(theirs.Next(last)) {
+		if !at.After(last) || !at.Before(gocronx.Never) || (compare && !at.Equal(theirs.Next(last))) {
 			t.Fatalf("%q: got %v after %v", tab, at, last)
 		}
 		last = at

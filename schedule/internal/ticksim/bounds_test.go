@@ -59,7 +59,7 @@ func (c tickCheck) checkMissedInTime() {
 	}
 	for _, t := range c.registrations {
 		if len(t.job.due(c.at.Add(-time.Millisecond), c.at)) == 0 ||
-			t.row != nil && c.hasOtherOffset(t.row) {
+			(t.row != nil && c.hasOtherOffset(t.row)) {
 			continue
 		}
 		waits := c.droppedCommits[c.id.job]
@@ -96,7 +96,7 @@ func (c tickCheck) checkRecoveredInTime(log *tickLog, cm commit) {
 			}
 		}
 		// A request can expire between two polls of a replica that receives no published messages.
-		if c.isOfNewSchedule(t, log.commitTimes[cm]) || isRequest(cm.owner) && t.by.polls.Load() {
+		if c.isOfNewSchedule(t, log.commitTimes[cm]) || (isRequest(cm.owner) && t.by.polls.Load()) {
 			bound = min(bound+30*time.Second, newScheduleWithin)
 		}
 		if t.job.atStart && isRequest(cm.owner) {
@@ -108,7 +108,7 @@ func (c tickCheck) checkRecoveredInTime(log *tickLog, cm commit) {
 			from = end
 		}
 		deadline, ok := c.recoveryDeadline(t, from, bound, waits)
-		if !ok || !next.IsZero() && !deadline.Before(next) {
+		if !ok || (!next.IsZero() && !deadline.Before(next)) {
 			continue
 		}
 		if c.waitedForNextRun(log, cm, deadline, next) {
@@ -154,7 +154,7 @@ func (c tickCheck) recoveryDeadline(
 	dropped := c.droppedCommits[c.id.job]
 	deadline, ok := c.healthyFor(t, ended, bound, waits...)
 	if t.from.After(ended) ||
-		ok && during(slices.Concat(t.faults, dropped), ended.Add(-reconnectTime), deadline) {
+		(ok && during(slices.Concat(t.faults, dropped), ended.Add(-reconnectTime), deadline)) {
 		return c.healthyFor(t, ended, reportWithin, slices.Concat(waits, dropped)...)
 	}
 	return deadline, ok
@@ -176,7 +176,7 @@ func (c tickCheck) nextStep(log *tickLog, cm commit) (next time.Time, isAttempt 
 	next = log.resultAt
 	for _, other := range c.h.withRequests() {
 		for later, at := range other.commitTimes {
-			follows := later.token > cm.token || later.token == cm.token && !later.isRun()
+			follows := later.token > cm.token || (later.token == cm.token && !later.isRun())
 			if follows && (next.IsZero() || at.Before(next)) {
 				next, isAttempt = at, later.attempt() > 1
 			}

@@ -136,8 +136,8 @@ func (c *checker) mayBeCanceled(job string, h *tickLog, before time.Time) bool {
 			if !a.returned.Before(c.claimedAt[cm.owner]) {
 				return true
 			}
-			mayArriveLate = mayArriveLate || a.outcome == unknownOutcome &&
-				time.UnixMicro(int64(cm.token)).Before(a.returned.Add(maxNodeSkew))
+			mayArriveLate = mayArriveLate || (a.outcome == unknownOutcome &&
+				time.UnixMicro(int64(cm.token)).Before(a.returned.Add(maxNodeSkew)))
 		}
 	}
 	if mayArriveLate {

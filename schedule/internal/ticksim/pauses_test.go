@@ -99,7 +99,7 @@ func (c *checker) checkEventInPause(id tickID, pause *action, event time.Time, w
 	resumed, replaced := false, false
 	for _, a := range c.actions[id.job] {
 		if a.called.After(pause.called) && a.called.Before(event) && a.mayTakeEffect() {
-			replaced = replaced || resumed && a.op == opPause
+			replaced = replaced || (resumed && a.op == opPause)
 			resumed = resumed || a.op == opResume
 		}
 	}

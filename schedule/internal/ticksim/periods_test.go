@@ -61,7 +61,7 @@ func (c *periodChecker) allow(job string, from, through time.Time) {
 func (c *periodChecker) violations(job string, ticks []schedule.Tick, whole period) (all []string) {
 	end := whole.from
 	for i, tick := range ticks {
-		if i > 0 && tick.Previous.Before(end) || !tick.At.After(tick.Previous) {
+		if (i > 0 && tick.Previous.Before(end)) || !tick.At.After(tick.Previous) {
 			all = append(all, fmt.Sprintf("%+v is empty, or overlaps the period until %v", tick, end))
 		}
 		all = append(all, c.checkGap(job, period{end, tick.Previous})...)

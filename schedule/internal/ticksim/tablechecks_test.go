@@ -93,7 +93,7 @@ func (tb *table) obstacles(p *process, slots bool) (all []fault) {
 	for _, r := range runs {
 		busy := 0
 		for _, other := range runs {
-			if !other.began.After(r.began) && other.ended.After(r.began) || other == r {
+			if (!other.began.After(r.began) && other.ended.After(r.began)) || other == r {
 				busy++
 			}
 		}
@@ -180,7 +180,7 @@ func (l timeline) checkLoaded(r *row) {
 // checkClaimedOnTime checks that a tick did not wait if a healthy process had its row.
 func (c tickCheck) checkClaimedOnTime() {
 	by := c.at.Add(actWithin)
-	if !c.h.firstCommit.IsZero() && c.h.firstCommit.Before(by) ||
+	if (!c.h.firstCommit.IsZero() && c.h.firstCommit.Before(by)) ||
 		during(c.droppedCommits[c.id.job], c.at.Add(-actWithin), by) {
 		return
 	}
@@ -238,9 +238,9 @@ func (c tickCheck) checkAgainstRow(what string, p *process, when time.Time, anyT
 		}
 		if r.to.IsZero() || awake.Sub(r.to) <= staleFor {
 			hadTime = hadTime || anyTime || r.isDue(c.at) || c.isInheritedBy(r)
-			gotItBack = gotItBack || r.interval > 0 && c.hadEarlier(r) &&
+			gotItBack = gotItBack || (r.interval > 0 && c.hadEarlier(r) &&
 				(r.noSince || !c.sawTimeLost(p, c.at.Add(-r.offset), awake) || c.lossWentUnseen(r) ||
-					c.wasListedUnaware(r))
+					c.wasListedUnaware(r)))
 		}
 	}
 	switch {
@@ -274,7 +274,7 @@ func (c tickCheck) sawTimeLost(p *process, period, before time.Time) bool {
 	had := false
 	for _, t := range c.checker.registrations {
 		if t.by == p && t.job.name == c.id.job && !t.from.After(before) {
-			had = t.job.isDue(period.Add(t.row.offset)) || had && t.row.hasPeriod(period)
+			had = t.job.isDue(period.Add(t.row.offset)) || (had && t.row.hasPeriod(period))
 		}
 	}
 	return !had

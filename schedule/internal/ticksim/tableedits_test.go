@@ -46,7 +46,7 @@ func (tb *table) owed(r *row, end time.Time) []time.Time {
 func (c tickCheck) wasNeverDue() bool {
 	return c.sourced && !slices.ContainsFunc(c.table.rows[c.id.job], func(r *row) bool {
 		wasCurrent := !r.from.After(c.at) && (r.to.IsZero() || !r.to.Before(c.at))
-		return r.interval > 0 || wasCurrent && r.hasPeriod(c.at)
+		return r.interval > 0 || (wasCurrent && r.hasPeriod(c.at))
 	})
 }
 

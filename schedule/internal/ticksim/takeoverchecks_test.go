@@ -203,7 +203,7 @@ func (s *takeoverScene) seemsQueued(call gocronCall) bool {
 		}
 	}
 	late := call.clock()-call.at.Truncate(time.Second) > guard/2 && call.clock()-call.at > confirmTime
-	return ranLast || ranNow || ranEarlier && late
+	return ranLast || ranNow || (ranEarlier && late)
 }
 
 // ranAlike reports whether this scene has the same run, on the same replica and at the same time.
@@ -316,7 +316,7 @@ func (s *takeoverScene) excuseLoss(run gocronCall, plain *takeoverScene) string 
 		if c.gocronTick == tick && c.by == leader.by && c.option && s.seemsQueued(c) {
 			return "a leader that had returned could not rule out an old tick in its queue"
 		}
-		if c.by != leader.by || c.at > tick.at || c.gocronTick == tick || !sameJob && s.limit == 0 {
+		if c.by != leader.by || c.at > tick.at || c.gocronTick == tick || (!sameJob && s.limit == 0) {
 			continue
 		}
 		busyUntil := c.answered + s.skew

@@ -84,7 +84,7 @@ func (c tickCheck) checkStartedAfterRun(next time.Time) {
 		return
 	}
 	run := c.runs[c.id.job][i]
-	if len(c.h.runs) > 0 && c.h.runs[0].Missed || slices.Contains(c.h.reports, "miss") {
+	if (len(c.h.runs) > 0 && c.h.runs[0].Missed) || slices.Contains(c.h.reports, "miss") {
 		c.failAround(c.id, c.at, "was due during a run, but counted as missed")
 	}
 	// Attempts and catch-up runs go first, and a pause holds the tick back.

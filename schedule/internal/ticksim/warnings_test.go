@@ -79,7 +79,7 @@ func (l timeline) checkWarning(w warning) {
 		tick := tickCheck{l, id, at, l.logOf(id)}
 		committed := len(tick.h.commits) > 0 && tick.h.firstCommit.Before(w.at)
 		if at.Equal(w.first) || at.Equal(w.last) ||
-			!committed && !w.present.hasPeriod(at.Add(-w.former.offset)) {
+			(!committed && !w.present.hasPeriod(at.Add(-w.former.offset))) {
 			tick.checkWarned(w)
 			left--
 		}

@@ -40,7 +40,7 @@ func countProgram(
 	services []*service, program scheduler, f fault, from int64, periods int,
 ) (n Tally, ok bool) {
 	for _, s := range services {
-		if s.scheduler != program || f != noFault && s.fault != f {
+		if s.scheduler != program || (f != noFault && s.fault != f) {
 			continue
 		}
 		if s.err != nil {
