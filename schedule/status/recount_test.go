@@ -71,6 +71,36 @@ func TestAGaugeSaysWhetherAFailoverWouldStopTheNode(t *testing.T) {
 	}
 }
 
+// The promoted server has one Redis replica fewer, so Redis itself can refuse its writes. Neither
+// Admit nor TrustReplicas changes that.
+func TestAFailoverWouldStopANodeThatJustMeetsMinReplicasToWrite(t *testing.T) {
+	for name, c := range map[string]struct {
+		connected, needed int // Redis replicas
+		trust             bool
+		want              string
+	}{
+		"three servers":                    {2, 1, false, "0"},
+		"two servers":                      {1, 1, false, "1"},
+		"three servers, and TrustReplicas": {2, 1, true, "0"},
+		"two servers, and TrustReplicas":   {1, 1, true, "1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(f *fixture) {
+				f.config.TrustReplicas = c.trust
+				a := f.replicaOfAPair()
+				f.nodes[0].ShowReplicas(2, c.needed)
+				f.until("00:01:00")
+				f.nodes[0].ShowReplicas(c.connected, c.needed)
+				if err := a.client.Admit(f.Context()); err != nil {
+					f.Fatal(err)
+				}
+				f.until("00:03:00")
+				get(f, status.Metrics(a.Scheduler), "/").has(stopsAfterFailover + c.want)
+			})
+		})
+	}
+}
+
 func TestNoFailoverWouldStopANodeWithTrustReplicas(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.config.TrustReplicas = true
