@@ -47,7 +47,7 @@ func (n *RedisNode) explain(err error) error {
 	}
 	if n.group != nil {
 		if explained := n.group.primary.explain(err); explained != nil {
-			return explained
+			return n.withTLSAdvice(explained, err)
 		}
 	}
 	if errors.As(err, new(*schemeError)) {
@@ -73,6 +73,16 @@ func (n *RedisNode) explain(err error) error {
 		return err
 	}
 	return Mark(fmt.Errorf("%w; it has never answered. %s", err, advice), errAdvised)
+}
+
+// withTLSAdvice adds advice on TLS to explained if the group's primary has always hung up on plain
+// connections. The sentinels may accept those although their servers do not.
+func (n *RedisNode) withTLSAdvice(explained, cause error) error {
+	isPlain := n.client.Options().TLSConfig == nil
+	if n.reached.Load() || !isPlain || !closedByPeer(cause) {
+		return explained
+	}
+	return fmt.Errorf("%w. %s", explained, n.schemeAdvice())
 }
 
 func isSilent(err error) bool { return isTimeout(err) || errors.Is(err, ErrNoAnswer) }

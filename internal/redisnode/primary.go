@@ -85,8 +85,8 @@ func (w *primaryWatch) wasNamed() bool {
 }
 
 // explain adds the primary to the error of a server that is silent or gone. It returns nil for any
-// other error, and if no sentinel has ever named a primary. If one has, the address and its scheme
-// are right, so the result has no advice about them.
+// other error, and if no sentinel has ever named a primary. If one has, the address is right, so
+// the result has no advice about it.
 func (w *primaryWatch) explain(err error) error {
 	w.mu.Lock()
 	addr, dialErr, asking := w.addr, w.dialErr, w.asking

@@ -3,6 +3,7 @@ package redisnode
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"strings"
 	"syscall"
@@ -49,6 +50,24 @@ func TestOnlyAPrimaryThatTheSentinelsHaveJustNamedIsCalledDown(t *testing.T) {
 		if !strings.Contains(text, addr) || !strings.Contains(text, c.says) ||
 			strings.Contains(text, "redis://") {
 			t.Errorf("%s: got %q, want %s, %q and no advice about TLS", c.name, text, addr, c.says)
+		}
+	}
+}
+
+// Sentinels can accept plain connections although their servers accept only TLS.
+func TestAPrimaryThatHasAlwaysHungUpMayNeedTLS(t *testing.T) {
+	t.Parallel()
+	for reached, want := range map[bool]bool{false: true, true: false} {
+		node, err := Dial("redis://127.0.0.1:1?master_name=m", time.Second) // it does not connect
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer node.Close()
+		node.group.primary.named("127.0.0.2:6379")
+		node.reached.Store(reached)
+		got := node.Explain(io.EOF).Error()
+		if strings.Contains(got, "rediss://") != want || !strings.Contains(got, "127.0.0.2:6379") {
+			t.Errorf("reached %v: got %q, want the primary, and advice on TLS: %v", reached, got, want)
 		}
 	}
 }
