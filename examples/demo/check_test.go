@@ -204,7 +204,8 @@ func TestCheck(t *testing.T) {
 // wantOnly checks that got is one text that contains part, or is empty if part is.
 func wantOnly(t *testing.T, what string, got []string, part string) {
 	t.Helper()
-	if (part == "" && len(got) == 0) || (part != "" && len(got) == 1 && strings.Contains(got[0], part)) {
+	hasOnlyPart := part != "" && len(got) == 1 && strings.Contains(got[0], part)
+	if hasOnlyPart || (part == "" && len(got) == 0) {
 		return
 	}
 	t.Errorf("%s: got %q, want only %q", what, got, part)

@@ -1,3 +1,4 @@
 // Package checks holds tests about the repository itself: which package may import which, that the
-// scripts in .ci report failures, and that tests stay on this machine.
+// scripts in .ci report failures, that tests stay on this machine, and that no condition mixes &&
+// and || without parentheses.
 package checks

@@ -138,8 +138,9 @@ func (c *checker) checkBegun(a *action) {
 	id := idOf(a.tick)
 	h := c.logOf(id)
 	log := h.requestWithToken(a.tick.Token)
-	if log == nil || !c.hasBegun(log) || (a.op == opRerun && !(a.tick.Rerun && a.at.Equal(a.tick.At))) ||
-		(a.op == opTrigger && !a.tick.Manual) {
+	wrongRerun := a.op == opRerun && !(a.tick.Rerun && a.at.Equal(a.tick.At))
+	wrongTrigger := a.op == opTrigger && !a.tick.Manual
+	if log == nil || !c.hasBegun(log) || wrongRerun || wrongTrigger {
 		c.failAround(id, a.called, "has no commit for %v, which returned %+v", a, a.tick)
 		return
 	}
