@@ -59,8 +59,8 @@ type RoundError struct {
 	// the lock was just passing to one, and empty if the votes were split.
 	Holder string
 	// Remaining is how long Holder's lock lasts unless it is renewed, or math.MaxInt64 if its keys
-	// never expire. If too few nodes vote because they are new or restarted, Remaining is instead
-	// the time until enough of them vote.
+	// never expire. If too few nodes vote because they are in quarantine, Remaining is instead the
+	// time until enough of them vote.
 	Remaining time.Duration
 	Errs      []*NodeError // one for each node that has failed or is not voting
 

@@ -49,7 +49,7 @@ func adviseOnSettings(own string, used []string) string {
 		prefix   = "that -prefix or " + prefixVariable + " is the service's Config.Prefix"
 		address  = "that each address has the service's server and database number"
 		lastStep = "\nif all match, start the service: it has stored nothing since the server's" +
-			" start or flush"
+			" start, promotion or flush"
 	)
 	switch {
 	case len(used) == 0:

@@ -32,6 +32,9 @@ func (g *Guard) causeOf(
 
 // forgetOldCause drops the cause if a vote shows a later quarantine than the last admission did.
 // After a flush, another client may have admitted the node first.
+//
+// A client that arrives late after a failover also restarts the quarantine. The other clients cannot
+// tell that from a flush, so their texts then no longer name the failover.
 func (g *Guard) forgetOldCause(vote script.Reply) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
