@@ -8,8 +8,9 @@ import (
 	"github.com/jonboulle/clockwork"
 )
 
-// An alarm calls a function again and again, each time when the last call has asked for it. Calls
-// never overlap. Between them it has no goroutine, because a replica may have very many jobs.
+// An alarm calls a function repeatedly. Each call returns the time of the next call, and calls
+// never overlap. Between calls the alarm has no goroutine, because a replica may have very many
+// jobs.
 type alarm struct {
 	mu      sync.Mutex      // guards the fields below
 	timer   clockwork.Timer // nil before start

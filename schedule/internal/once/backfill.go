@@ -30,18 +30,21 @@ import (
 //	the tick of 11:00  11:00  11:00:00.002  10:00 to 11:00
 //	the tick of 12:00  12:00  13:00         11:00 to 12:00
 //
-// The state "in progress" distinguishes a backfill from a backlog. In a backlog, replicas move past
-// ticks that ran without a checkpoint (facts.ranPlain), and take a later Since for an edit or an
-// absence (plan.isReplacedByEdit, Job.checkAbsence). In a backfill, they do neither.
+// The state "in progress" distinguishes a backfill from a backlog, in which the job is merely
+// behind. In a backlog, replicas move past ticks that ran without a checkpoint (facts.ranPlain).
+// They also treat a later Since as the sign of an edit or an absence (plan.isReplacedByEdit,
+// Job.checkAbsence). In a backfill, they do neither.
 
-// splitsPeriod reports whether an operator has asked for whole periods, but Done is no scheduled
-// time. The first period then starts at periodStart.
+// splitsPeriod reports whether an operator has asked for a backfill of whole periods, but has set
+// Done between two scheduled times. The first period then starts at the result of periodStart.
 //
-// Suppose that the hourly job is lowered to 10:20. The operator deletes the result of 11:00, which
-// covered the time from 10:00. A period from 10:20 would leave out 20 minutes.
+// Suppose that an operator lowers the Done of an hourly job to 10:20, and deletes the result of
+// 11:00. That result covered the time from 10:00, so a new period from 10:20 would leave out 20
+// minutes.
 func (p plan) splitsPeriod(c Checkpoint) bool {
-	// A row that returns with a Since of 11:00 has the form of a request, but is no backfill. A
-	// whole period would bill the last hour of its absence.
+	// If an hourly row returns from an absence with a Since of 11:00, its Next is 11:00, and its
+	// Done is a millisecond earlier. That looks like a request, but is no backfill. A whole period
+	// would bill the last hour of the absence.
 	if !c.requestsWholePeriods() || !p.isBackfilling(c) {
 		return false
 	}
@@ -49,9 +52,9 @@ func (p plan) splitsPeriod(c Checkpoint) bool {
 	return !p.spec.IsOneTime() && !p.spec.Has(c.Done)
 }
 
-// periodStart returns the start of the period that contains t. For a t of 10:20, that is usually
-// 10:00. It is 10:10 if the row's Since is 10:10, or if a run has ended a period then. That can be
-// a manual run, or a tick of a former schedule.
+// periodStart returns the start of the period that contains t. For an hourly job and a t of 10:20,
+// the start is usually 10:00. The start is 10:10 if the row's Since is 10:10, or if a run has ended
+// a period at 10:10. Such a run is a manual run, or a tick of a former schedule.
 func (p plan) periodStart(t time.Time, runs []ledger.Run) time.Time {
 	start := p.lastTime(t)
 	for _, r := range slices.Backward(runs) {
@@ -82,14 +85,16 @@ func (p plan) resumesAt(c Checkpoint) time.Time {
 func (p plan) sinceLimitsBackfill(c Checkpoint) bool {
 	switch {
 	case !c.isSetByOperator():
-		// The row is done through 06:00 by its own commit, so the Since of 09:30 can be an edit's.
+		// No backfill is requested: the row's own commit has set Done to 06:00. So the Since of
+		// 09:30 may come from an edit, which must leave no gap.
 		return false
 	case c.requestsExactStart():
 		// The operator says that a period of the row has ended at 06:00. So the row existed then.
 		return false
 	case p.spec.Has(c.Next):
 		// A row that was created with a Since of 06:00 starts with a Done of 05:59:59.999, and a
-		// Next of 06:00. That only looks like a request, and an edit at 09:30 must leave no gap.
+		// Next of 06:00. That checkpoint only looks like a request. If an edit then raises Since to
+		// 09:30, the edit must leave no gap.
 		return false
 	}
 	// A Since of 06:30 leaves out no tick, so the period of 07:00 stays whole.

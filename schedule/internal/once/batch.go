@@ -16,8 +16,8 @@ const (
 	gatherTime = time.Millisecond
 )
 
-// A batcher lets concurrent questions share a call. It makes one call at a time, and has a
-// goroutine only while questions wait.
+// A batcher combines concurrent questions into one call of the function in its field call. It makes
+// one call at a time, and has a goroutine only while questions wait.
 type batcher[Q, A any] struct {
 	ctx  context.Context
 	call func([]Q) ([]A, error) // returns one answer for each question; must end with ctx

@@ -29,8 +29,8 @@ func (r Run) isRequest() bool { return r.Manual || r.Rerun }
 // Call calls r.Work in a transaction that moves the checkpoint to the run's tick. It returns nil
 // only if that tick has committed.
 //
-// An error of the Store does not prove a rollback. So after an error, the stored checkpoint
-// decides.
+// An error of the Store does not prove a rollback. So after an error, Call reads from the stored
+// checkpoint whether the tick has committed.
 func (j *Job) Call(ctx context.Context, r Run) error {
 	isFirst := j.neverCalled.Swap(0) == r.At.UnixMilli() || r.Manual
 	var failed atomic.Bool
@@ -47,10 +47,12 @@ func (j *Job) Call(ctx context.Context, r Run) error {
 	switch {
 	case err == nil:
 	case !called && isFirst && !r.Rerun:
-		// No replica of this service has called the job for 10:00. If the checkpoint shows 10:00
-		// all the same, another service shares the table, and its commit must not count as this
-		// run's success. In a later attempt or a rerun, that commit can be the late one of an
-		// earlier attempt.
+		// No replica of this service has called the job for this tick. If the checkpoint shows the
+		// tick as done all the same, another service shares the table. That service's commit must
+		// not count as this run's success.
+		//
+		// This case excludes reruns, and attempts after one that may have called the job. There,
+		// the checkpoint can show the late commit of an earlier attempt.
 		return fmt.Errorf("%s%w", ledger.NotStarted, err)
 	case !stored.Done.Equal(r.At):
 		return err
@@ -65,18 +67,20 @@ func (j *Job) Call(ctx context.Context, r Run) error {
 	return nil
 }
 
-// commitWithRetry commits a run, and tries once more if the copy was out of date. After a failure
-// it returns the stored checkpoint, if it can load that.
+// commitWithRetry commits a run, and tries once more if the copy of the checkpoint was out of date.
+// After a failure it returns the stored checkpoint, unless loading the checkpoint fails too.
 //
-// For example, an operator raises Done to 09:30. This replica's first transaction for
-// 10:00 then finds another checkpoint, and the second covers the time from 09:30. There is no third
-// try, so that a checkpoint that keeps changing cannot hold the run's slot and lock.
+// For example, an operator raises the Done of an hourly job to 09:30. This replica's first
+// transaction for 10:00 then fails, because the stored checkpoint differs from the copy. The second
+// transaction covers the time from 09:30. There is no third try, so that a checkpoint that keeps
+// changing cannot tie up the run's slot and lock.
 func (j *Job) commitWithRetry(
 	ctx context.Context, r Run,
 ) (called bool, stored Checkpoint, err error) {
 	if r.isRequest() {
-		// The loop has not prepared this run, so the copy may be old. The loop may also be asleep
-		// in a backoff, and should start the next owed tick as soon as a rerun has committed.
+		// The loop has not prepared this run, so the copy may be old, and is loaded first. The
+		// alarm rings afterwards, because the loop may be asleep in a backoff. The loop should
+		// start the next owed tick as soon as a rerun has committed.
 		ctx = WithPurpose(ctx, ForRequest)
 		defer j.alarm.ring()
 		if _, err := j.load(ctx); err != nil {
@@ -94,8 +98,9 @@ func (j *Job) commitWithRetry(
 		}
 		switch {
 		case err == errBlocked && r.Manual && j.mayKeepWaiting(ctx, stored):
-			// The manual run now waits for its turn like a tick. The Store has no connection to
-			// spare, and each further search for one would delay other queries.
+			// From now on, the manual run waits for its turn like a tick. With ForRequest, the
+			// Store would search for a spare connection on every try. It has none, and each search
+			// would delay other queries.
 			ctx = WithPurpose(ctx, ForTick)
 		case called || retried || stored.equal(from):
 			return called, stored, err
@@ -107,9 +112,10 @@ func (j *Job) commitWithRetry(
 
 // mayKeepWaiting reports whether a manual run whose transaction has not begun tries again.
 //
-// A manual run has no later attempt, so one of 09:30 keeps waiting for a connection. It gives up at
-// 10:00, because its run lock would keep all replicas from running that tick. The tick then covers
-// the manual run's period. The manual run also gives up at Shutdown, which would wait for it.
+// A manual run has no later attempt, so a manual run at 09:30 keeps waiting for a connection. If
+// the job is hourly, the run gives up when the tick of 10:00 is due, because its run lock would
+// block that tick on all replicas. The tick then covers the manual run's period. The manual run
+// also gives up at Shutdown, so that Shutdown need not wait for it.
 func (j *Job) mayKeepWaiting(ctx context.Context, c Checkpoint) bool {
 	p := j.plan()
 	isShuttingDown := j.driver.config.Claims.Err() != nil
@@ -149,6 +155,10 @@ func (j *Job) commit(ctx context.Context, from Checkpoint, r Run) (called bool, 
 // readPeriodStart returns the start of the period that contains t, by the history on the nodes.
 func (j *Job) readPeriodStart(ctx context.Context, p plan, t time.Time) (time.Time, error) {
 	read, err := j.readHistory(ctx)
+	// Without a quorum, the history may lack runs, so the start must not be guessed. Suppose that a
+	// backfill lowers the Done of an hourly job to 10:20, and that a manual run has ended a period
+	// at 10:10. Without that run, periodStart would return 10:00, and ten minutes would be billed
+	// twice.
 	if err != nil || !read.Answered() {
 		return time.Time{}, cmp.Or(err, errNoQuorum)
 	}
@@ -156,7 +166,7 @@ func (j *Job) readPeriodStart(ctx context.Context, p plan, t time.Time) (time.Ti
 }
 
 // CheckRequest returns an error if a manual run or a rerun cannot succeed. If the Store does not
-// answer within a second, the copy decides.
+// answer within a second, CheckRequest judges by the copy of the checkpoint.
 func (j *Job) CheckRequest(ctx context.Context, at time.Time, manual bool) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -201,16 +211,17 @@ func (j *Job) admitManual(p plan, c Checkpoint, at time.Time) (previous time.Tim
 		err = errors.New("schedule: not run: another job starts at WithStopAt, as in a rename, and" +
 			" covers this period; if it is unrelated, set WithStopAt a second later")
 	case p.isPassed(at):
-		// A Done of 10:00:00.001 means that 10:00 was passed without a commit. The next period
-		// would start at 10:00, and overlap this one.
+		// A manual run at 10:00:00.001 would store that time as Done. But such a Done means that
+		// the tick of 10:00 was passed without a commit (plan.isPassed). The next period would then
+		// start at 10:00, and overlap the manual run's period.
 		err = errors.New("schedule: not run: a tick is only a millisecond earlier; try again")
 	}
 	return previous, err
 }
 
 // ownsTimeBeforeStart reports whether a manual run may cover time that precedes the job's next
-// period. A new job with a WithStartAt of 12:00 may be triggered at 09:30, unless that time is
-// given up or belongs to another job.
+// period. For example, a new job with a WithStartAt of 12:00 may be triggered at 09:30. That is
+// refused only if the time before 09:30 was given up, or belongs to another job.
 func (j *Job) ownsTimeBeforeStart(p plan, c Checkpoint) bool {
 	// The job has owed the tick of 09:00, and WithStartAt has given that up with its period.
 	if p.dropsTicks(c) {
@@ -220,25 +231,28 @@ func (j *Job) ownsTimeBeforeStart(p plan, c Checkpoint) bool {
 	if !p.enabledAt(c).IsZero() {
 		return false
 	}
-	// In a rename, the old name covers the time until 11:00.
+	// In a rename, the job with the old name covers the time until this job's first period.
 	return !j.config.Host.HasJob(p.isOldName)
 }
 
-// logDrop logs what Since or WithStartAt gives up before a period. That precedes the commit, which
-// the replica may not survive.
+// logDrop logs the ticks or the time that Since or WithStartAt gives up before the period that
+// starts at the time previous. It is called before the commit, because the replica may die right
+// after the commit.
 func (j *Job) logDrop(ctx context.Context, p plan, c Checkpoint, previous time.Time) {
 	switch ended := p.ended(c); {
 	case p.dropsTicks(c) && (previous.After(ended) || !p.isBackfilling(c)):
-		// Owed ticks are left out, even if the period of a new schedule covers their time. But the
-		// Next of a backfill from 09:00 is no tick, so a WithStartAt of 09:30 leaves out nothing.
+		// Owed ticks are left out. That gets a warning even if a period of a new schedule covers
+		// their time. A backfill gets the warning only if it leaves a gap, because its Next is no
+		// tick: in an hourly backfill from 09:00, a WithStartAt of 09:30 leaves out nothing.
 		j.warnOfDrop(c.Next, ended, previous)
 	case previous.After(ended) && j.mayHaveRun(ctx, ended):
 		j.logGap("WithStartAt", ended, previous)
 	}
 }
 
-// mayHaveRun reads whether the job may have had a run up to a time. The time before a job's first
-// period is no gap: after a rename, the old name has covered it.
+// mayHaveRun reads the history, and reports whether the job may have had a run at or before the
+// given time. If it had none, the time before its first period is no gap. After a rename, for
+// example, the job with the old name has covered that time.
 func (j *Job) mayHaveRun(ctx context.Context, through time.Time) bool {
 	read, _ := j.driver.config.Access.Engine.Jobs().ReadJob(ctx, j.name)
 	if !read.Answered() {

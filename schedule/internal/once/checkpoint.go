@@ -8,8 +8,9 @@ import (
 
 // This file names, writes and reads the states of a checkpoint. It is pure.
 //
-// Replicas of all releases share the table, which has only Done and Next. So a state is an offset
-// of a millisecond or two. A release that does not know a state owes the same ticks.
+// Replicas of all releases share the table, which has only Done and Next. So a state is encoded as
+// an offset of a millisecond or two in one of those times. A release that does not know a state
+// still computes the same owed ticks.
 //
 //	State         Stored as                   Written by         Read by
 //	committed     Done = the tick             plan.through       plan.showsCommit
@@ -21,8 +22,9 @@ import (
 //	inverted      Next < Done                 an operator        isInverted
 //	replacement   Next = its usual - 1 ms     asReplacement      owesBefore, owesFrom
 //
-// The first two describe Done, and combine with the others. Done can also be no scheduled time, as
-// after a manual run or at the start of a job. Next is usually the first tick after Done.
+// The states "committed" and "passed" describe Done, and combine with the other states. Done can
+// also lie between scheduled times, as after a manual run or at the start of a job. Next is usually
+// the first tick after Done.
 //
 // The two forms of a request differ in where the first period starts; see splitsPeriod and
 // sinceLimitsBackfill.
@@ -50,8 +52,9 @@ func (c Checkpoint) equal(other Checkpoint) bool {
 // through returns the checkpoint of a job that is done through t.
 func (p plan) through(t time.Time) Checkpoint { return Checkpoint{wholeMs(t), p.after(t)} }
 
-// showsCommit reports whether Done is a tick that has committed. After Skip or an operator's edit,
-// no run explains Done. A replica that looked for that run would suspect another service.
+// showsCommit reports whether Done is a tick that has committed. It is false after Skip or an
+// operator's edit, because no run has set Done then. A replica that looked for such a run would
+// find none, and would wrongly warn that another service shares the table.
 func (p plan) showsCommit(c Checkpoint) bool { return p.isTick(c.Done) && !c.isSetByOperator() }
 
 // past returns the checkpoint of a job whose next period starts at t, without a commit.
@@ -66,8 +69,9 @@ func (p plan) past(t time.Time) Checkpoint {
 	return c
 }
 
-// isPassed reports whether a Done has passed a scheduled time without a commit, as after Skip. The
-// next period starts at that scheduled time.
+// isPassed reports whether the time done, a checkpoint's Done, is a millisecond after a scheduled
+// time. That offset means that the scheduled time was passed without a commit, as by Skip. The next
+// period starts at the scheduled time.
 //
 // If the schedule changes right after Skip, the state is not recognized, and the next period starts
 // a millisecond late.
@@ -93,12 +97,14 @@ func (p plan) startingAt(c Checkpoint, t time.Time) Checkpoint {
 	return c
 }
 
-// hasReached reports whether all time before a row's Since is done. Done stops a millisecond short
-// of a Since that is a tick, because that tick is still owed.
+// hasReached reports whether all time before a row's Since is done. It allows Done to be a
+// millisecond earlier than Since: if Since is itself a tick, Done stops there, because that tick is
+// still owed.
 func (c Checkpoint) hasReached(since time.Time) bool { return !c.Done.Before(since.Add(-ms)) }
 
-// isSetByOperator reports whether c requests a backfill or is inverted. Its Done then proves no
-// commit. A row whose Since is a tick starts with a checkpoint that looks the same.
+// isSetByOperator reports whether c requests a backfill or is inverted. In both states, Done proves
+// no commit. The result is also true for the first checkpoint of a row whose Since is a tick,
+// because that checkpoint looks like a request.
 func (c Checkpoint) isSetByOperator() bool { return c.Next.Sub(c.Done) <= requestedOffset }
 
 // requestsWholePeriods reports whether c asks for all ticks after Done, each with its whole period.
@@ -113,15 +119,17 @@ func (c Checkpoint) isInverted() bool { return c.Next.Before(c.Done) }
 
 // isBackfilling reports whether a backfill is requested or in progress.
 func (p plan) isBackfilling(c Checkpoint) bool {
-	// A row with a Since of 10:00 starts with a Done of 09:59:59.999, and a Next of 10:00. Taking
-	// that for a backfill would repeat a tick that has run without a checkpoint.
+	// An hourly row with a Since of 10:00 starts with a Done of 09:59:59.999, and a Next of 10:00.
+	// If that checkpoint counted as a backfill, a tick that has already had a plain run would run
+	// again.
 	startsAtSince := wholeMs(p.since).Equal(c.Done.Add(ms))
 	return !c.isInverted() && c.Next.Sub(c.Done) <= inProgressOffset && !startsAtSince
 }
 
-// keepBackfill returns the checkpoint to store for a move. It marks the target as a backfill in
-// progress if the move is part of a backfill and another tick is due. The same ticks are owed as
-// with the usual Next, but all replicas can see the backfill, also after a restart.
+// keepBackfill returns the checkpoint to store for a move between the two given checkpoints. If the
+// move is part of a backfill and another tick is due, the result has the state "in progress". That
+// state owes the same ticks as the usual Next, but shows the backfill to all replicas, also after a
+// restart.
 //
 // Suppose that 11:00 and 12:00 ran without a checkpoint, and are backfilled. If the commit of 11:00
 // stored the usual Next, replicas would find the old run of 12:00, and move past that tick.
@@ -132,8 +140,9 @@ func (p plan) keepBackfill(from, to Checkpoint, now time.Time) Checkpoint {
 	return to
 }
 
-// asReplacement returns a checkpoint that owes the same ticks as c, but differs from it. If a load
-// offers this value and gets it back, the stored checkpoint had vanished.
+// asReplacement returns a checkpoint that owes the same ticks as c, but whose Next is a millisecond
+// earlier. Job.load offers this value to the Store, which inserts it only if the job has no
+// checkpoint. So if the load returns this value, the stored checkpoint had vanished.
 func (c Checkpoint) asReplacement() Checkpoint {
 	return Checkpoint{c.Done, c.Next.Add(-replacementOffset)}
 }
@@ -144,6 +153,6 @@ func (c Checkpoint) owesBefore(t time.Time) bool { return c.Next.Add(replacement
 // owesFrom reports whether Next is t, apart from the offset of a replacement.
 func (c Checkpoint) owesFrom(t time.Time) bool { return t.Sub(c.Next).Abs() <= replacementOffset }
 
-// estimateOwing returns a copy for a job of which only the oldest owed tick is known. It shows no
-// commit, and is never stored.
+// estimateOwing returns a stand-in for the checkpoint of a job, when only the job's oldest owed
+// tick is known. The stand-in shows no commit, and is never stored.
 func estimateOwing(oldest time.Time) Checkpoint { return Checkpoint{oldest.Add(-ms), oldest} }

@@ -10,6 +10,11 @@
 // Each replica has a loop for each job, in place of gocron and package recovery. The loop gathers
 // facts, and the pure function decide names the next action.
 //
+// A checkpoint has two times. The job is done through Done, and owes its ticks from Next on. A
+// tick's "period" is the time that its run covers, such as 09:00 to 10:00 for an hourly tick of
+// 10:00. A "row" is a job from a Source, and its Since is the time from which its ticks count. The
+// "copy" is the checkpoint as a replica last knew it.
+//
 // A tick takes these steps:
 //
 //  1. Read the job's history, and load the checkpoint unless the copy can be relied on.
@@ -20,23 +25,25 @@
 //  5. Store the result. Other replicas compute the backoff from it.
 //
 // A replica can die between steps 4 and 5. If the checkpoint shows a commit that the history lacks,
-// a watcher or the next runner stores the success (loop.settle). These ticks are never committed as
-// missed, lost, skipped or paused. The stored Grace includes the offset of WithSpread, and the
-// stored description does not.
+// a watcher or the next runner stores the success (loop.settle). The ticks of a job with a
+// checkpoint are never committed on the nodes as missed, lost, skipped or paused. The Grace that is
+// stored on the nodes includes the offset of WithSpread, and the stored description does not.
 //
-// A job is "in step" on a replica from when it owed nothing until something unusual happens. The
-// replica then relies on its copy of the checkpoint, and moves the copy when the nodes show that
-// another replica has committed the tick. So a healthy tick costs only its transaction. So does a
-// tick of a backlog that directly follows the replica's own commit.
+// A job becomes "in step" on a replica when it owes nothing, and stays so until something unusual
+// happens. Meanwhile the replica relies on its copy of the checkpoint, and moves the copy when the
+// nodes show that another replica has committed the tick. A healthy tick therefore costs the
+// database only its transaction, and no load. The same holds for a tick of a backlog that directly
+// follows the replica's own commit.
 //
-// All owed ticks run, and not only the newest, whose key would change between attempts. Neither the
-// checkpoint nor the key has the offset of WithSpread, or a new spread would make periods overlap.
-// Replicas of all releases share the table, so Done and Next must suffice. checkpoint.go names the
-// states that they encode, and backfill.go follows a checkpoint through a backfill.
+// All owed ticks run. If only the newest ran, the idempotency key (schedule.Tick.Key) would change
+// between attempts. Neither the checkpoint nor the key includes the offset of WithSpread, because a
+// new spread would then make periods overlap. Replicas of all releases share the table of
+// checkpoints, so Done and Next must suffice. checkpoint.go names the states that the two times
+// encode, and backfill.go follows a checkpoint through a backfill.
 //
-// If a checkpoint moves back, a backfill, a restore and a stale standby all look alike. So replicas
-// warn, and continue from it. If Redis loses data, the history can show a committed tick as open or
-// failed, or omit a Skip.
+// A checkpoint can move back through a backfill, a restore of the database, or a read from a stale
+// standby. These causes look alike, so replicas warn, and continue from the earlier checkpoint. If
+// Redis loses data, the history can show a committed tick as open or failed, or omit a Skip.
 //
 // A period starts where the last one ended (plan.previous). Only Job.move and Job.commit can leave
 // a gap in a stored checkpoint, and both log the gap before they commit. A row's Since leaves a gap
