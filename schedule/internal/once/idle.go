@@ -7,15 +7,15 @@ import (
 )
 
 const (
-	// idlePoll is the time between two loads of a job that owes nothing. They find an operator's
-	// edits.
+	// idlePoll is the time between two "idle loads", which load the checkpoint of a job that owes
+	// nothing. These loads find an operator's edits of the checkpoint.
 	idlePoll = 10 * time.Minute
 	// groupSpacing is the time between the idle loads of two groups.
 	groupSpacing = time.Second
 )
 
-// idleGroups divides the jobs of a replica into groups that share an idle load. The groups wake one
-// after another, because each job that is awake has a goroutine.
+// idleGroups divides the jobs of a replica into groups. The jobs of a group share one idle load.
+// The groups wake one after another, because each job that is awake needs a goroutine.
 type idleGroups struct {
 	phase time.Duration // of the first group, so that replicas do not load together
 

@@ -17,9 +17,9 @@ import (
 
 // A Host connects a Job to its Scheduler.
 type Host interface {
-	// Start calls claim, unless the job's row has changed or the Scheduler is shutting down. It
-	// then starts the run, which calls Job.Call and releases the grant's slot. done receives the
-	// run's error.
+	// Start calls the function claim, unless the job's row has changed or the Scheduler is shutting
+	// down. Start then begins the run, which calls Job.Call and releases the grant's slot. The
+	// channel done receives the run's error.
 	Start(
 		ctx context.Context, claim func(context.Context) (*claim.Grant, error),
 	) (done <-chan error, err error)
@@ -41,8 +41,8 @@ type JobConfig struct {
 	Timeout time.Duration // of a run
 }
 
-// An Origin is what a replica has seen of a row before its Since. It is zero for other jobs, and if
-// the replica has seen nothing that explains the Since.
+// An Origin is what a replica saw of a row before the row got its present Since. It is zero for a
+// job that is no row, and if the replica has seen nothing that explains the Since.
 type Origin struct {
 	Edited  *Job      // the row's job before an edit, which gives up no period
 	Invalid bool      // the row was present, but invalid
@@ -88,8 +88,9 @@ func (d *Driver) NewJob(config JobConfig, origin Origin) *Job {
 	switch {
 	case config.Since.IsZero():
 	case !j.absent.IsZero() && j.absent.Sub(config.Since) < maxSinceLag:
-		// A load at 11:00 lacked the row, and the row now has a Since of 11:30. If that Since were
-		// 10:30, the absence might have followed an edit; checkAbsence decides that.
+		// The row was absent before its Since: the Source lacked the row at 11:00, and the row now
+		// has a Since of 11:30. With a Since of 10:30, the row might have been edited first and
+		// removed later. Job.checkAbsence decides that case.
 		j.setEnabled(config.Since)
 	case origin.Edited != nil:
 		j.inherit(origin.Edited)
@@ -105,8 +106,9 @@ func (j *Job) inherit(old *Job) {
 	now := j.now()
 	switch stop := p.stop(); {
 	case !stop.IsZero() && stop.Before(since) && !j.config.Spec.HasEnded(since):
-		// The row stopped at 10:30, and is renewed. It counts as absent in between. It was never
-		// absent if it was to stop at 11:45, and it has not returned if the edit leaves it stopped.
+		// The row stopped at 10:30, and the edit renews it. The row counts as absent from 10:30 to
+		// 11:30. This case excludes a row that was to stop only at 11:45, which was never absent.
+		// It also excludes a row that the edit leaves stopped, which has not returned.
 		j.setEnabled(since)
 	case p.enabled.After(now):
 		// The row was to return at a Since in the future, which the edit corrects.
@@ -116,14 +118,15 @@ func (j *Job) inherit(old *Job) {
 		// down. Its next period must still start at 11:10.
 		j.setEnabled(clock.Earlier(p.enabled, since))
 	}
-	// The former plan keeps the ticks before Since that both schedules have. That would be wrong
-	// for a Since of tomorrow, which suspends the row until then. If an operator lowers Since for a
-	// backfill, the former plan would still limit the backfill to the old Since.
+	// With a former plan, the job keeps the ticks before Since that both schedules have. In two
+	// cases the job gets no former plan. If an operator lowers Since for a backfill, the former
+	// plan would still limit the backfill to the old Since. And a Since of tomorrow suspends the
+	// row until then, so no earlier tick may be kept.
 	if since.Before(p.since) || isAhead(since, now) {
 		return
 	}
-	// The plans before the last edit matter only while one of their ticks is owed. Only a loaded
-	// checkpoint can rule that out.
+	// The plans from earlier edits matter only while one of their ticks is owed. They are dropped
+	// if a loaded checkpoint shows that none is owed. An estimate cannot show that.
 	if c, loaded := old.checkpoint(); loaded && !c.owesBefore(p.earliest()) {
 		p.former = nil
 	}
@@ -162,8 +165,8 @@ func (j *Job) peek(ctx context.Context, at time.Time) roster.Sighting {
 	return seen // it fails only when ctx or the loop ends
 }
 
-// move replaces the checkpoint without running a tick. If that leaves a gap, it logs the reason
-// before the commit, which the replica may not survive.
+// move replaces the checkpoint without running a tick. If the move leaves a gap, move logs the gap
+// and its reason. It logs before the commit, because the replica may die right after the commit.
 func (j *Job) move(ctx context.Context, from, to Checkpoint, reason string) error {
 	err := callStore(WithPurpose(ctx, ForMove), func(ctx context.Context) error {
 		return j.driver.config.Store.Advance(ctx, j.name, from, to, func(context.Context) error {

@@ -12,9 +12,10 @@ import (
 
 // This file covers a Job's copy of its checkpoint. The examples are about an hourly job.
 
-// historyPatience is how long the first checkpoint of a job waits for its history. Without the
-// history, a job that gains the option cannot continue from its last tick. But until its checkpoint
-// is stored, a crash loses the job's ticks. So the job does not wait out an outage of Redis.
+// historyPatience is how long a new job waits for its history before it stores its first checkpoint
+// without the history. A job that gains WithExactlyOnce needs the history to continue from its last
+// tick. But until its checkpoint is stored, a crash loses the job's ticks. So the job does not wait
+// for the end of an outage of Redis.
 const historyPatience = 30 * time.Second
 
 var errNoQuorum = errors.New("no answer from Redis")
@@ -46,8 +47,9 @@ func (j *Job) setCopy(c Checkpoint) {
 	}
 }
 
-// load reads the stored checkpoint into the copy, and warns if it is a surprise. Each load offers
-// the Store a checkpoint, which the Store inserts if the job has none.
+// load reads the stored checkpoint into the copy. It warns if the checkpoint has vanished, has
+// moved back, or is in the future. Each load offers the Store a checkpoint, which the Store inserts
+// if the job has none.
 func (j *Job) load(ctx context.Context) (c Checkpoint, err error) {
 	if err := j.driver.loadFirstUse(ctx); err != nil {
 		return c, err
@@ -78,8 +80,10 @@ func (j *Job) load(ctx context.Context) (c Checkpoint, err error) {
 	return c, nil
 }
 
-// noteChange compares the result c of a load with the copy that was known before, and with the
-// replacement that the load has offered. It warns, or leaves a new commit to loop.explainMove.
+// noteChange warns if a load shows that the checkpoint had vanished, or has moved back. If the load
+// shows a new commit, noteChange leaves the check of that commit to loop.explainMove. c is the
+// loaded checkpoint, known is the copy from before the load, and replacement is the checkpoint that
+// the load has offered to the Store.
 func (j *Job) noteChange(p plan, known, replacement, c Checkpoint) {
 	switch {
 	case c.equal(replacement):
@@ -92,8 +96,8 @@ func (j *Job) noteChange(p plan, known, replacement, c Checkpoint) {
 	}
 }
 
-// warnOfLoss warns that c has replaced a checkpoint that vanished. known is its copy, which may
-// lack the last commits.
+// warnOfLoss warns that c has replaced a checkpoint that vanished. The argument known is this
+// replica's copy of the vanished checkpoint, and may lack the last commits.
 func (j *Job) warnOfLoss(p plan, known, c Checkpoint) {
 	attrs := []any{"last_known", known.Done}
 	if first := p.oldest(known); first.Before(p.oldest(c)) {
@@ -116,17 +120,20 @@ func (j *Job) update(known, c Checkpoint) {
 	j.setCopy(c)
 }
 
-// checkAbsence asks the nodes about a row whose Since leaves out an owed tick, unless this replica
-// has seen the reason.
+// checkAbsence finds out whether a row was absent before its Since, and if so records that in
+// j.enabled. It asks the nodes only if the Since leaves out an owed tick, and this replica does not
+// already know the reason.
 func (j *Job) checkAbsence(ctx context.Context, p plan, c Checkpoint) error {
 	seen := j.absent.After(c.Done)
 	if !seen && !j.absent.IsZero() {
-		// This replica's last load lacked the row at 08:30, but the row is done through 09:00. So
-		// other replicas have had it since then, and its Since may be an edit's.
+		// The absence that this replica saw is too old to count. The Source lacked the row at
+		// 08:30, but the row is done through 09:00. So other replicas have had the row since 08:30,
+		// and its Since may come from an edit.
 		j.enabled.Store(nil)
 	}
-	// A row that was invalid from 09:30 to 11:30 has no runs, so the nodes would take it for
-	// absent.
+	// Do not ask the nodes if this replica knows that the row was present, or knows when it
+	// returned. A row that was invalid from 09:30 to 11:30 was present. But it has no runs, so the
+	// nodes would show it as absent.
 	if j.present || j.enabled.Load() != nil {
 		return nil
 	}
@@ -172,9 +179,13 @@ func (j *Job) firstCheckpoint(ctx context.Context, p plan) (Checkpoint, error) {
 	if last = p.lastPlainTick(read.Runs().All); last.IsZero() {
 		return c, nil
 	}
-	// The job gains the option, and its last tick was 09:00. It continues from there, or it would
-	// repeat all ticks since its Since. But a row that was absent from then until a Since of 11:30
-	// starts at 11:30.
+	// The job gains WithExactlyOnce, and its last plain tick was 09:00. The job continues from
+	// 09:00, or it would repeat all ticks since its Since. But a row that was absent from 09:00
+	// until a Since of 11:30 starts at 11:30.
+	//
+	// The call of owesBefore checks that the Since leaves out a tick after 09:00, which wasAbsent
+	// takes for granted. Without that check, a row with a Since of yesterday could pass for absent,
+	// and would repeat its ticks from yesterday on.
 	if had := p.unbounded().through(last); had.owesBefore(p.earliest()) &&
 		p.wasAbsent(had, read, j.config.Ticks.Recorder.Description(), j.absent.After(last)) {
 		return c, nil
@@ -182,11 +193,12 @@ func (j *Job) firstCheckpoint(ctx context.Context, p plan) (Checkpoint, error) {
 	return Checkpoint{p.past(last).Done, clock.Later(c.Next, p.after(last))}, nil
 }
 
-// assumeReported is called after a failed load. If the job has no copy yet, it takes the oldest
-// owed tick from the nodes.
+// assumeReported estimates the checkpoint after a failed load, if the job has no copy yet. The
+// estimate starts at the oldest tick that the nodes show as owed.
 //
-// Suppose that the database has been down since 09:30, and a deploy follows at 11:30. Without this
-// estimate, the new replica would show no owed tick, although 10:00 and 11:00 are owed.
+// Suppose that the database of an hourly job has been down since 09:30, and a deploy follows at
+// 11:30. Without this estimate, the new replica would show no owed tick, although 10:00 and 11:00
+// are owed.
 func (j *Job) assumeReported(ctx context.Context) {
 	j.mu.Lock()
 	hasCopy := !j.copy.Next.IsZero()
@@ -209,8 +221,9 @@ func (j *Job) assumeReported(ctx context.Context) {
 	}
 }
 
-// awaitsSince reports whether the job is a new row whose Since is in the future. A checkpoint would
-// fix the start of its first period, although that Since may still change. It may read the nodes.
+// awaitsSince reports whether the job is a new row whose Since is in the future. Such a row gets no
+// checkpoint yet: the Since may still change, and a checkpoint would make the start of the first
+// period final. awaitsSince may read the nodes.
 func (j *Job) awaitsSince(ctx context.Context) bool {
 	if !isAhead(j.config.Since, j.now()) {
 		return false
@@ -227,7 +240,9 @@ func (j *Job) awaitsSince(ctx context.Context) bool {
 	return len(read.Runs().All) == 0 && read.Owed().Ticks == 0
 }
 
-// readHistory waits for the job's turn among the new jobs. It fails only if ctx ends first.
+// readHistory reads the job's records from the nodes. It first waits until fewer than
+// maxHistoryReads such reads are in progress, and fails only if ctx ends during that wait. So the
+// caller must check whether a quorum has answered.
 func (j *Job) readHistory(ctx context.Context) (ledger.Snapshot, error) {
 	select {
 	case j.driver.historyReads <- struct{}{}:

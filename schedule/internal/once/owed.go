@@ -13,7 +13,7 @@ import (
 // MaxOwed is how many owed ticks of a job are counted.
 const MaxOwed = script.MaxCounted
 
-// Owed describes the due ticks that this replica does not know to have committed. It is zero if
+// Owed describes the due ticks that have not committed, as far as this replica knows. It is zero if
 // there are none. See schedule.JobInfo.
 type Owed struct {
 	Oldest, Due  time.Time
@@ -89,11 +89,12 @@ func (j *Job) KnowsOwed() bool {
 	return j.loaded || isAhead(j.config.Since, j.now()) // see awaitsSince
 }
 
-// WarnIfAbandoned warns if the job of a row that is gone owes ticks. It may block while it reads
-// the nodes.
+// WarnIfAbandoned warns if the job still owes ticks although its row is gone. It may block while it
+// reads the nodes.
 //
-// A reminder often deletes its own row. Other replicas then see the row vanish while their copies
-// still owe its tick. So the nodes decide, if they answer.
+// A reminder (a one-time job) often deletes its own row when it runs. Other replicas then see the
+// row vanish while their copies of the checkpoint still owe its tick. To avoid a false warning, the
+// owed ticks are taken from the nodes, if the nodes answer.
 func (j *Job) WarnIfAbandoned(ctx context.Context) {
 	owed := j.Owed()
 	if owed.Ticks == 0 {

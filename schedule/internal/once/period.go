@@ -47,9 +47,10 @@ func (p plan) initial() Checkpoint {
 	case p.since.After(c.Done):
 		return p.startingAt(c, p.since)
 	}
-	// The job has only WithStartAt, or its Since is further back than a new job reaches
-	// (plan.start). A Since of last month must not put the ticks that are too old into the first
-	// period.
+	// The job has a WithStartAt but no Since, or its Since is further back than a new job reaches
+	// (plan.start). The first period starts no earlier than the last scheduled time up to Done.
+	// Otherwise, with a Since of last month, that period would cover all ticks that are too old to
+	// run.
 	return p.startingAt(c, clock.Later(p.since, p.lastTime(c.Done)))
 }
 
@@ -59,21 +60,24 @@ func (p plan) startsWhenStored() bool {
 }
 
 // continuing returns the first checkpoint of a job that may have run before. c is the checkpoint
-// that it would get as a new job, and runs is its history.
+// that the job would get if it were new, and runs is the job's history.
 func (p plan) continuing(c Checkpoint, runs []ledger.Run) Checkpoint {
 	for _, r := range slices.Backward(runs) {
 		switch at := p.scheduledTime(r); {
 		case at.After(c.Done):
-			// This replica got the job at 09:59, and an old replica has since run the tick of
-			// 10:00. facts.ranPlain deals with that run. Starting at it would put Done just before
-			// Next, which requests a backfill, and the tick would run twice.
+			// Ignore this run, which facts.ranPlain handles. This replica got the job at 09:59, and
+			// an old replica has since run the tick of 10:00. Starting the period at that run would
+			// put Done just before Next. That form requests a backfill, so the tick would run
+			// twice.
 		case r.HasCheckpoint:
-			// The job ran at 09:00, was retired, and returns at 12:30. Deleting its checkpoint has
-			// given up the ticks in between, so its period starts at 12:00 instead of 09:00.
+			// The hourly job ran at 09:00, was retired, and returns at 12:30. The deletion of its
+			// checkpoint has given up the ticks in between, so its period starts at 12:00 instead
+			// of 09:00.
 			return p.startingAt(c, clock.Later(at, p.lastTime(c.Done)))
 		case !r.Manual:
 			// The job gains WithExactlyOnce, and continues from its tick of 09:00. A plain manual
-			// run at 09:20 had no period, so starting there would leave out 20 minutes.
+			// run at 09:20 is ignored, because it had no period. Starting at 09:20 would leave out
+			// 20 minutes.
 			return p.startingAt(c, at)
 		}
 	}
@@ -81,20 +85,21 @@ func (p plan) continuing(c Checkpoint, runs []ledger.Run) Checkpoint {
 }
 
 // lastPlainTick returns the tick from which a job continues when it gains WithExactlyOnce. That is
-// the newest tick that had a plain run, or that was left out on purpose, as during a pause. It is
-// zero if there is none since WithStartAt, or if a checkpoint was used later.
+// the newest tick that had a plain run, or that was left out on purpose, as during a pause. The
+// result is zero if there is no such tick since WithStartAt, or if a later run had a checkpoint.
 func (p plan) lastPlainTick(runs []ledger.Run) time.Time {
 	for _, r := range slices.Backward(runs) {
 		switch at := p.scheduledTime(r); {
 		case r.HasCheckpoint, at.Before(p.spec.Bounds.StartAt):
-			// The job has had a checkpoint, so it does not gain the option. Or it last ran at
-			// 09:00, and its WithStartAt of 12:00 gives up the time in between.
+			// There is no tick to continue from. Either the job has had a checkpoint before, so
+			// WithExactlyOnce is not new. Or the job last ran at 09:00, and its WithStartAt of
+			// 12:00 gives up the time in between.
 			return time.Time{}
 		case r.Manual:
 			// It had no period; see continuing.
 		case r.Status == ledger.StatusMissed:
-			// The job ran at 09:00, and no replica was up at 10:00. Continuing from 10:00 would
-			// leave that tick out for good.
+			// Ignore a missed tick. The job ran at 09:00, and no replica was up at 10:00.
+			// Continuing from 10:00 would leave that tick out for good.
 		default:
 			return at
 		}
@@ -102,9 +107,10 @@ func (p plan) lastPlainTick(runs []ledger.Run) time.Time {
 	return time.Time{}
 }
 
-// scheduledTime returns the time of a run without the spread. With a spread of 13 minutes, a plain
-// run records the tick of 10:00 as 10:13. Any other time stays as it is, such as that of a manual
-// run or of another spread.
+// scheduledTime returns the time of a run without the offset of WithSpread. With a spread of 13
+// minutes, a plain run records the tick of 10:00 as 10:13, and scheduledTime returns 10:00. It
+// returns any other time unchanged, such as the time of a manual run or of a run under another
+// spread.
 func (p plan) scheduledTime(r ledger.Run) time.Time {
 	if base := r.At.Add(-p.delay); !r.HasCheckpoint && p.spec.Has(base) {
 		return base
@@ -112,13 +118,13 @@ func (p plan) scheduledTime(r ledger.Run) time.Time {
 	return r.At
 }
 
-// replacement returns what to store in place of a checkpoint that has vanished. known is this
-// replica's copy of it.
+// replacement returns what to store in place of a checkpoint that has vanished. The argument known
+// is this replica's copy of that checkpoint.
 //
-// There are two causes, and the replica cannot see which one it has met. A failover of the database
-// can lose a new checkpoint, and then no tick may be lost. An operator can delete a checkpoint, and
-// then no tick that has committed may run again. So the replica stores its copy if that is safe,
-// and otherwise gives up the due ticks.
+// A checkpoint can vanish for two reasons, which the replica cannot distinguish. A failover of the
+// database can lose a new checkpoint, and then no tick may be lost. An operator can delete a
+// checkpoint, and then no tick that has committed may run again. So the replica stores its copy if
+// that is safe, and otherwise gives up the due ticks.
 //
 // That has limits:
 //
@@ -144,8 +150,9 @@ func (p plan) replacement(known Checkpoint, now time.Time) Checkpoint {
 // its checkpoint and all that it wrote. The copy still says that it is done, so storing the copy
 // would lose the reminder. It must run again, as it would on a replica that has no copy.
 //
-// If that reminder was due only at 09:05, its checkpoint was by then too old for a failover to
-// lose. So an operator has deleted it, and the reminder must not run again.
+// Now suppose that the reminder is due only at 09:05. When it commits, its checkpoint is older than
+// maxStandbyLag, and so too old for a failover to lose. If that checkpoint vanishes, an operator
+// has deleted it, and the reminder must not run again.
 func (p plan) mayHaveLostReminder(known Checkpoint) bool {
 	if !p.spec.HasOneTick() {
 		return false
@@ -155,8 +162,8 @@ func (p plan) mayHaveLostReminder(known Checkpoint) bool {
 	return hasCommitted && wasStillNew
 }
 
-// isUnsafeToStore reports whether the copy of a vanished checkpoint could block the job, or repeat
-// a tick. A copy can lack the last commits of other replicas.
+// isUnsafeToStore reports whether storing the copy of a vanished checkpoint could block the job, or
+// repeat a tick. The copy, known, can lack the last commits of other replicas.
 func (p plan) isUnsafeToStore(known Checkpoint, now time.Time) bool {
 	// A Done in the next year would stop all ticks until then, although its checkpoint is gone.
 	if p.isInFuture(known, now) {
@@ -168,18 +175,20 @@ func (p plan) isUnsafeToStore(known Checkpoint, now time.Time) bool {
 	if late >= maxReach {
 		return true
 	}
-	// The copy is done through 09:00, and it is 10:05. Another replica may have committed the tick
-	// of 10:00 before the deletion. At 09:55 no such tick exists, so the copy is safe.
+	// The copy is unsafe while it owes a due tick. Suppose that the copy of an hourly job is done
+	// through 09:00, and it is 10:05. Another replica may have committed the tick of 10:00 before
+	// the deletion. At 09:55 no tick is due, so the copy is safe.
 	isTickDue := late >= 0
-	// A row is created at 09:59:30, and a failover loses its checkpoint. The replica notices only
-	// at 10:00. Done is no scheduled time yet, so the checkpoint was new. Discarding this copy
+	// A copy that shows no commit is stored even if a tick is due. Suppose that an hourly row is
+	// created at 09:59:30, and a failover loses its checkpoint. The replica notices only at 10:00.
+	// Done is not a scheduled time, which shows that the checkpoint was new. Discarding this copy
 	// would lose the row's first tick.
 	hasCommit := !p.spec.HasOneTick() && p.spec.Has(known.Done)
 	return isTickDue && hasCommit
 }
 
-// isInFuture reports whether only a wrong clock or a wrong edit explains a checkpoint. A row with a
-// Since of tomorrow may be done through that time.
+// isInFuture reports whether Done is so far in the future that only a wrong clock or a wrong edit
+// explains it. A Done up to the row's Since is expected, even if that Since is tomorrow.
 func (p plan) isInFuture(c Checkpoint, now time.Time) bool {
 	return isAhead(c.Done, clock.Later(now, p.since))
 }
@@ -200,9 +209,10 @@ func (p plan) stop() time.Time {
 	return p.spec.Bounds.StopAt
 }
 
-// leavesRest reports whether WithStopAt is the first scheduled time after t, as in a rename. If the
-// old name stops at 12:00, it leaves the period from 11:00 to 12:00 to the new name. A manual run
-// of the old name at 11:30 would then bill half an hour twice.
+// leavesRest reports whether WithStopAt is the first scheduled time after t, as in a rename.
+// Suppose that an hourly job stops under its old name at 12:00. It leaves the period from 11:00 to
+// 12:00 to the job with the new name. A manual run under the old name at 11:30 would then bill half
+// an hour twice.
 func (p plan) leavesRest(t time.Time) bool {
 	stop := p.stop()
 	p.spec.Bounds.StopAt = time.Time{}
@@ -214,12 +224,13 @@ func (p plan) isOldName(other spec.Bounds, _ time.Time) bool {
 	return other.StopAt.Equal(p.spec.Bounds.StartAt)
 }
 
-// isNewName reports whether another job starts where this one stops, and continues its periods.
-// since is the other job's.
+// isNewName reports whether another job starts where this job stops, and continues this job's
+// periods, as in a rename. The arguments are the bounds and the Since of the other job.
 //
-// If this job stops at 12:00, the first period of its new name starts at 11:00. That needs a Since
-// of 11:00, or none. The row of another customer may also start at 12:00, and must not keep this
-// job from a manual run.
+// If this job is hourly and stops at 12:00, the first period under its new name starts at 11:00.
+// For that, the other job needs a Since of 11:00, or no Since. Checking the Since rules out the row
+// of another customer that also starts at 12:00. Such a row must not block a manual run of this
+// job.
 func (p plan) isNewName(other spec.Bounds, since time.Time) bool {
 	if !other.StartAt.Equal(p.stop()) {
 		return false
@@ -233,34 +244,35 @@ func (p plan) dropsTicks(c Checkpoint) bool {
 }
 
 // isReplacedByEdit reports whether an edit has replaced all ticks that the checkpoint owes before
-// the row's Since, as far as this replica knows. oldest is the result of plan.oldest.
+// the row's Since, as far as this replica knows. The argument oldest is the result of plan.oldest.
 //
 // For example, a row is done through 09:00, and owes 10:00. At 10:30 it becomes daily at 15:00.
 // decide then raises Next to 15:00 and keeps Done, so that the next period starts at 09:00.
 //
-// That move comes before any run. So this must be false after the move, or the replica would repeat
-// the move forever, and never run a tick.
+// The function decide prefers that move to any run. So isReplacedByEdit must be false after the
+// move, or the replica would repeat the move forever, and never run a tick.
 func (p plan) isReplacedByEdit(c Checkpoint, oldest time.Time) bool {
 	owesBeforeSince := c.owesBefore(p.earliest())
-	// An edit to every second hour keeps the tick of 10:00. That tick must run, and a move would
-	// leave Next at 10:00.
+	// If the row is changed to every second hour, it keeps the tick of 10:00. That tick must run. A
+	// move would leave Next at 10:00, and so be repeated forever.
 	keepsOwedTick := oldest.Before(p.earliest())
 	if !owesBeforeSince || keepsOwedTick {
 		return false
 	}
-	// If the edit sets a later WithStartAt, the owed ticks are given up. Only the old Next shows
-	// that to plan.previous. After a move, the next period would cover their time.
+	// If the edit sets a later WithStartAt, the owed ticks are given up, and Next must not move.
+	// plan.previous needs the old Next to see that ticks were given up. After a move, the next
+	// period would cover their time.
 	if c.owesBefore(p.spec.Bounds.StartAt) {
 		return false
 	}
-	// For a backfill from 06:00, an operator lowers both Since and the checkpoint. A replica may
-	// read the checkpoint first. Its move would erase the request, and the earlier ticks would not
-	// run.
+	// Next must not move during a backfill. For a backfill from 06:00, an operator lowers both
+	// Since and the checkpoint. A replica may read the lowered checkpoint while it still has the
+	// old Since. Raising Next would then erase the request, and the earlier ticks would not run.
 	return !p.isBackfilling(c)
 }
 
-// previous returns where the next period starts. It differs from ended only if Since or WithStartAt
-// gives up the time between them.
+// previous returns where the next period starts. That is the end of the last period (plan.ended),
+// unless Since or WithStartAt gives up the time that follows it.
 func (p plan) previous(c Checkpoint) time.Time {
 	start, startAt := p.ended(c), p.spec.Bounds.StartAt
 	// A job is done through 09:00, and gets a WithStartAt of 12:00. That gives up the ticks of
@@ -279,9 +291,10 @@ func (p plan) previous(c Checkpoint) time.Time {
 
 // awaitsStartAt reports whether the next period waits for WithStartAt, instead of starting at Done.
 //
-// The checkpoint of a new job ignores WithStartAt, which may still be corrected. Suppose that a job
-// is renamed at 12:00, and the new name is deployed at 09:20. Its checkpoint says 09:00, but the
-// old name runs through 11:00. A first period from 09:00 would bill those two hours twice.
+// The checkpoint of a new job ignores WithStartAt, which may still be corrected. Suppose that an
+// hourly job is renamed at 12:00, and the new name is deployed at 09:20. The new name's checkpoint
+// is done through 09:00, but the old name runs through 11:00. A first period from 09:00 would bill
+// those two hours twice.
 func (p plan) awaitsStartAt(c Checkpoint) bool {
 	ended := p.ended(c)
 	startsLater := p.spec.Bounds.StartAt.After(ended)
@@ -290,8 +303,9 @@ func (p plan) awaitsStartAt(c Checkpoint) bool {
 	if !startsLater || startsAtSince {
 		return false
 	}
-	// Done must not be the end of a period that has committed. After a manual run at 09:30, the
-	// next period must start at 09:30, or no run would cover the time until 11:00.
+	// The period waits for WithStartAt only if Done was passed without a commit. If a manual run
+	// has committed at 09:30, the next period must start at 09:30. Otherwise no run would cover the
+	// time from 09:30 to 11:00.
 	return p.isPassed(c.Done)
 }
 

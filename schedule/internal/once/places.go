@@ -21,9 +21,10 @@ func (p places) release() {
 
 // pools returns the pools in which the next attempt needs a place, in the order of taking them.
 //
-// Suppose that a replica has eight slots, and twelve jobs that fail after an hour. Their retries
-// get only four slots, or no healthy job would run. Ticks that have failed twice get only three of
-// the four, so that a tick that has failed once is retried soon.
+// Suppose that a replica has eight slots, and twelve jobs whose runs fail after an hour. Their
+// retries may use only four slots (the pool retries), or no healthy job would run. Ticks that have
+// failed twice or more may use only three of those four (the pool failing). So a tick that has
+// failed only once is retried soon.
 //
 // A first attempt that hangs looks like a long run, so only its timeout limits it.
 func (l *loop) pools() (pools []*slots.Pool) {
@@ -43,7 +44,8 @@ func (l *loop) pools() (pools []*slots.Pool) {
 // takePlaces blocks until a tick may run on this replica. It returns nil if await does.
 func (l *loop) takePlaces(ctx context.Context, at time.Time) (held places) {
 	for _, pool := range l.pools() {
-		// A job with a backlog takes turns with the others, because it does not queue by its tick.
+		// The tick queues by the present time, and not by its scheduled time. So a job with a
+		// backlog of old ticks takes turns with the other jobs.
 		place := l.await(ctx, pool, at, l.now())
 		if place == nil {
 			held.release()
@@ -65,8 +67,8 @@ func (l *loop) await(ctx context.Context, pool *slots.Pool, at, rank time.Time) 
 			return place
 		case <-ctx.Done():
 		case <-time.After(clock.TimerDelay(l.nextPoll().Sub(l.now()))):
-			// Another replica may commit the tick meanwhile. Without a look, this one would show it
-			// as owed for as long as its slots are taken.
+			// Another replica may commit the tick during the wait. Without this check, this replica
+			// would show the tick as owed for as long as the pool is full.
 			if !l.inStep {
 				l.reload(ctx)
 			} else if hasCommitted(l.peek(ctx, at)) {
