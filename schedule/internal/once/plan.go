@@ -8,8 +8,8 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
-// maxReach is how far a job without a checkpoint reaches back. The checkpoint of a reminder can
-// therefore be deleted after a week.
+// maxReach is how far into the past a job without a checkpoint owes ticks. An operator can
+// therefore delete the checkpoint of a one-time job after a week, and the job does not run again.
 const maxReach = 6 * 24 * time.Hour
 
 // A plan computes the ticks of a job on this replica. It is pure.
@@ -33,8 +33,9 @@ func (p plan) earliest() time.Time { return wholeMs(p.since.Add(-p.delay)) }
 // Both schedules have 10:00, so that tick stays. The new time 10:40 was never due, and is no tick.
 func (p plan) after(t time.Time) time.Time {
 	from, earliest := wholeMs(t).Add(ms), p.since.Add(-p.delay)
-	// The schedules take turns to move ahead. They may have no common time, so the search is
-	// bounded.
+	// Search for a time before Since that both schedules have, by advancing each schedule in turn
+	// to the other's next time. They may have no common time, so the search ends after MaxOwed
+	// steps.
 	for at, n := from, 0; p.former != nil && n < MaxOwed; n++ {
 		own := p.ceiling(at)
 		if !own.Before(earliest) {
@@ -65,11 +66,14 @@ func (p plan) due(at time.Time) time.Time { return at.Add(p.delay) }
 // nextDue returns when the first tick becomes due after now.
 func (p plan) nextDue(now time.Time) time.Time { return p.due(p.after(now.Add(-p.delay))) }
 
-// start returns the time after which the ticks of a new job or of new times count.
+// start returns the time after which the ticks of a new job, or of a new schedule, are owed. The
+// argument done is the checkpoint's Done, or zero for a new job.
 //
-// A row's ticks count from its Since, within maxReach and the first use of the store. But suppose
-// that a row is done through 03:00, and a deploy at noon moves it to 04:00. A Since of last year
-// says nothing about that change. The new times then count from noon, or 04:00 would run that day.
+// A row's ticks count from its Since, but reach back no further than maxReach, or than the first
+// use of the store. For a recurring job, start ignores a Since that Done has passed. Suppose that a
+// daily row is done through 03:00, and a deploy at noon moves it to 04:00. A Since of last year
+// says nothing about that change. So the new schedule counts from noon, or the tick of 04:00 would
+// also run that day.
 func (p plan) start(done time.Time) time.Time {
 	since := wholeMs(p.since).Add(-ms)
 	if !p.spec.IsOneTime() && !since.After(done) {

@@ -8,8 +8,9 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 )
 
-// This file keeps a replica that cannot write, as on a standby, from claiming ticks. Its failures
-// would prolong the backoff of all replicas, and could replace the result of a committed tick.
+// This file keeps a replica from claiming ticks while it cannot write to the database, as when it
+// is connected to a standby. That replica's failed attempts would prolong the backoff of all
+// replicas, and could replace the result of a committed tick.
 
 var errProbe = errors.New("schedule: this transaction only checks that the checkpoint can move")
 
@@ -19,8 +20,8 @@ func (j *Job) noteBegin(began bool) {
 	j.driver.refused.Store(!began)
 }
 
-// canCommit reports whether this replica can move the checkpoint to a tick. In doubt it tries that
-// in a transaction, and rolls back.
+// canCommit reports whether this replica can move the checkpoint to the given tick. If in doubt, it
+// makes a probe: a transaction that moves the checkpoint, and then rolls back.
 func (l *loop) canCommit(ctx context.Context, f facts, at time.Time) bool {
 	switch {
 	case l.ownToken != 0:
@@ -28,11 +29,13 @@ func (l *loop) canCommit(ctx context.Context, f facts, at time.Time) bool {
 		return true
 	case f.lacksCommit():
 		// The nodes show a commit of 10:00, but the checkpoint says 09:00. This may be a backfill,
-		// or the replica may read a standby that lags.
+		// or the replica may read a standby that lags. A probe shows whether the replica can write.
 		l.warnOf(movedBack, "done", f.checkpoint.Done)
 	case !l.refused.Load() && !l.driver.refused.Load():
-		// Either refusal raises doubt. A standby refuses all jobs, so one job's failure spares the
-		// others theirs. A stalled replica blocks only one job, while the others commit.
+		// No probe is needed if both this job's last transaction and the replica's last transaction
+		// could begin. The replica's flag detects a standby, which refuses all jobs: after one job
+		// has failed, the others probe before they claim. The job's flag detects a stalled replica,
+		// whose open transaction blocks only this job while the others commit.
 		return true
 	}
 	err := callStore(ctx, func(ctx context.Context) error {

@@ -2,8 +2,9 @@ package once
 
 import "context"
 
-// A Purpose says why Store.Advance is called, so that a Store can choose how long it waits for
-// other ticks. It travels in the context, and thus passes through a user's wrapper of the Store.
+// A Purpose says why Store.Advance is called, so that a Store can choose how long the call waits
+// for other ticks. The Purpose travels in the context, and thus passes through a user's wrapper of
+// the Store.
 type Purpose int
 
 // The purposes.

@@ -20,8 +20,9 @@ const (
 	reportBatch, reportPause = 128, 10 * time.Millisecond
 )
 
-// A reporter stores on the nodes what the jobs of a replica owe; see ledger.Owed. It is apart from
-// the loops, because those wait for runs, slots and the database. A healthy tick causes no report.
+// A reporter stores on the nodes what the jobs of a replica owe; see ledger.Owed. It has its own
+// goroutine, because the jobs' loops block on runs, slots and the database. A healthy tick causes
+// no report.
 type reporter struct {
 	driver *Driver
 	wake   chan struct{} // capacity 1
@@ -86,8 +87,9 @@ func (r *reporter) run(ctx context.Context) {
 	}
 }
 
-// take removes the jobs to look at now, and returns the time until the next look. If there are no
-// jobs at all, it records that run ends.
+// take removes and returns the jobs whose look is due, and returns the time until the next look. If
+// no look was planned at all, the result more is false, and take records that the goroutine of
+// reporter.run ends.
 func (r *reporter) take(now time.Time) (jobs []*Job, wait time.Duration, more bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -126,8 +128,8 @@ func (r *reporter) send(ctx context.Context, jobs []*Job) {
 	}
 }
 
-// next returns the report that a job needs now, if any, and plans the next look. The first load
-// needs one, because the checkpoint may have been edited while no replica was up.
+// next returns the report that a job needs now, if any, and plans the next look. A job needs a
+// report after its first load, because the checkpoint may have been edited while no replica was up.
 func (r *reporter) next(j *Job) (report script.OwedReport, needed bool) {
 	asOf := j.copyAsOf.Load() // before the copy is read
 	c, loaded := j.checkpoint()
@@ -150,8 +152,9 @@ func (r *reporter) next(j *Job) (report script.OwedReport, needed bool) {
 		// An estimate that owes nothing must not replace another replica's report.
 		return report, false
 	}
-	// After a failed run, the history shows its tick as owed until a report says otherwise. Only
-	// the replica of that run may know better, so it reports even if it is no watcher.
+	// After a failed run, the history shows the run's tick as owed until a report says otherwise.
+	// The replica of that run may be the only one that knows whether the tick is still owed. So
+	// that replica reports even if it is not a watcher.
 	failed := j.runFailed.Swap(false)
 	if !failed && last.stillHolds(content, now) {
 		return report, false
@@ -170,14 +173,15 @@ func (r *reporter) next(j *Job) (report script.OwedReport, needed bool) {
 
 // stillHolds reports whether the last report makes another one with this content needless.
 func (r lastReport) stillHolds(content reportContent, now time.Time) bool {
-	// A report of owed ticks is repeated. If it stopped during a pause of a daily job, readers
-	// would conclude that no replica has the job.
+	// A report of owed ticks is repeated every ReportInterval, even if nothing has changed, as
+	// while a daily job is paused. Without the repeats, readers would conclude that no replica has
+	// the job.
 	expired := content.ticks > 0 && now.Sub(time.UnixMilli(r.written)) >= ledger.ReportInterval
 	return !expired && r.written != 0 && content == r.content
 }
 
-// isWorthReporting reports whether a job owes more than a healthy tick that has just become due. If
-// the tick of 10:00 runs until 10:00:20, it causes no write. If it is paused, it is reported at
+// isWorthReporting reports whether a job owes more than a healthy tick that has just become due. A
+// tick of 10:00 that runs until 10:00:20 causes no report. A tick of a paused job is reported at
 // once.
 func (j *Job) isWorthReporting(owed Owed, now time.Time) bool {
 	if owed.Ticks > 1 || owed.Cause != "" || now.Sub(owed.Due) >= ledger.MaxQuietDelay {
@@ -186,8 +190,8 @@ func (j *Job) isWorthReporting(owed Owed, now time.Time) bool {
 	return j.config.Claimer.Controls.Pause(j.name, script.Pause{}).InForce()
 }
 
-// reportGivenUp stores that the ticks from first through last were given up. It blocks for at most
-// NodeTimeout, so that the caller's next read shows them.
+// reportGivenUp stores on the nodes that the ticks from first through last were given up. It waits
+// for the write, so that the caller's next read shows those ticks, but for at most NodeTimeout.
 func (j *Job) reportGivenUp(first, last time.Time) {
 	record := script.GivenUp{TickList: j.plan().list(first, last), When: j.now().UnixMilli()}
 	record.Before = last.UnixMilli() + 1

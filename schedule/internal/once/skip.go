@@ -12,8 +12,9 @@ import (
 // Skip waits up to skipPatience for a run in progress, with skipPause between two tries.
 const skipPatience, skipPause = 5 * time.Second, 100 * time.Millisecond
 
-// Skip gives up the due ticks through a time. It keeps further runs from starting, and blocks until
-// a run in progress has ended, for about skipPatience, or until ctx ends.
+// Skip gives up the due ticks up to and including the given time. It keeps further runs from
+// starting, and waits for a run in progress to end. It fails if that takes longer than about
+// skipPatience, or if ctx ends.
 func (j *Job) Skip(ctx context.Context, through time.Time) error {
 	defer j.alarm.ring()
 	through = clock.Earlier(through, j.now().Add(-j.config.Delay))
@@ -33,8 +34,9 @@ func (j *Job) Skip(ctx context.Context, through time.Time) error {
 		case p.oldest(c).After(through):
 			return nil
 		}
-		// In a backlog, the next run would begin as soon as one ends, and Skip would never get its
-		// turn. Skip also works without the lock, as while Redis is down.
+		// Hold the claim lock, so that no further run starts. In a backlog, the next run would
+		// otherwise begin as soon as the last has ended, and Skip would never get its turn. If Skip
+		// cannot get the lock, as while Redis is down, it continues without the lock.
 		if hold == nil {
 			hold, _ = j.config.Claimer.HoldClaims(ctx)
 			if hold != nil {
@@ -54,8 +56,8 @@ func (j *Job) Skip(ctx context.Context, through time.Time) error {
 	}
 }
 
-// reportSkipped reports that the ticks from first through last were given up. The period of the
-// first started at from.
+// reportSkipped warns, and stores on the nodes, that the ticks from first through last were given
+// up. The argument from is the start of the first tick's period.
 func (j *Job) reportSkipped(first, from, last time.Time) {
 	defer j.reportGivenUp(first, last)
 	j.warn("schedule: owed ticks given up by Skip; no run covers their periods",

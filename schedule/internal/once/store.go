@@ -11,8 +11,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
-// storeTimeout limits a call of the Store that runs no job, and the time until a job's function is
-// called in its transaction.
+// storeTimeout limits a call of the Store that runs no job. For a transaction that runs a job, it
+// limits only the time until the job's function is called.
 const storeTimeout = 10 * time.Second
 
 var (
@@ -89,8 +89,8 @@ func (l *loader) failed(err error) {
 	}
 }
 
-// callStore calls f in a goroutine of its own, which may panic, exit or hang. It waits for at most
-// storeTimeout.
+// callStore calls f in a separate goroutine, because f may panic, call runtime.Goexit or hang.
+// callStore waits for at most storeTimeout.
 func callStore(ctx context.Context, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
@@ -116,7 +116,8 @@ func callStore(ctx context.Context, f func(context.Context) error) error {
 }
 
 // transact runs work in a transaction that moves a checkpoint, and reports whether work was called.
-// It gives up if that call does not come soon, so that a blocked job frees its slot and connection.
+// It returns errBlocked if the Store does not call work within storeTimeout, so that a blocked job
+// frees its slot and connection.
 func transact(
 	ctx context.Context, store Store, job string, from, to Checkpoint,
 	work func(context.Context) error,

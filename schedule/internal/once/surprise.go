@@ -7,7 +7,7 @@ import (
 )
 
 // A surprise is a state of a checkpoint that the replica obeys, but that an operator should check.
-// It says what to do.
+// Its text tells the operator what to do.
 type surprise string
 
 const (
@@ -81,8 +81,8 @@ func (j *Job) Warning() string {
 // explainMove warns if a load has found a commit that no replica on these nodes can have made.
 //
 // Suppose that two services share a table, and both have a job "bill". If the other service commits
-// 10:00, this one never runs that tick. A commit whose replica has died before storing its result
-// gets no warning, because the nodes show that run's claim.
+// 10:00, this service never runs that tick. If instead a replica of this service commits 10:00, and
+// dies before it stores the result, the nodes still show its claim. That commit gets no warning.
 func (l *loop) explainMove(ctx context.Context) {
 	at := l.unexplained.Swap(nil)
 	if at == nil || hasCommitted(l.peek(ctx, *at)) {
