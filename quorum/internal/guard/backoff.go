@@ -12,7 +12,7 @@ const (
 	// maxRefusedWrites is how many batches in a row must find that a node refuses writes before the
 	// backoff starts. A node near its maxmemory refuses some writes and accepts the next.
 	maxRefusedWrites = 8
-	// maxQuarantinedKeys limits the memory of a quarantineBackoff. It is as much as one batch has.
+	// maxQuarantinedKeys limits a quarantineBackoff to as many keys as one batch can have.
 	maxQuarantinedKeys = 1024
 )
 
@@ -32,7 +32,8 @@ type backoff struct {
 	*env
 	info *serverInfo
 
-	// quarantined is set whenever quarantine has keys. Each vote request reads it without the mutex.
+	// quarantined is true whenever the field quarantine has keys. Each vote request reads this flag
+	// without the mutex.
 	quarantined atomic.Bool
 
 	mu            sync.Mutex // guards the fields below
@@ -43,11 +44,11 @@ type backoff struct {
 	quarantine    quarantineBackoff
 }
 
-// A quarantineBackoff is the backoff of a node in quarantine. It lasts until the quarantine ends,
-// but at most maxBackoff, because an operator may admit the node.
+// A quarantineBackoff is the backoff of a node in quarantine. The backoff ends with the quarantine,
+// but lasts at most maxBackoff, because an operator may end the quarantine early.
 //
-// It applies only to keys that were already requested. A request for another key is sent, because
-// the reply to a claim also says what the node knows about that job.
+// The backoff applies only to keys that the node has already refused. A request for another key is
+// still sent, because the reply to a claim also says what the node knows about the claim's job.
 type quarantineBackoff struct {
 	keys     map[string]bool
 	reported Quarantine
@@ -115,14 +116,15 @@ func (b *backoff) updateAfterWrites(refusal error) {
 	b.update(refusal)
 }
 
-// addQuarantined records that the node refused a key because of its quarantine. at is when the
-// request was sent, by the local monotonic clock.
+// addQuarantined records that the node refused a key because of its quarantine. The argument at is
+// the time when the request was sent, by the local monotonic clock.
 func (b *backoff) addQuarantined(key string, reported Quarantine, at time.Duration) {
 	votesAt := at + reported.left + b.maxTTLExcess(reported.maxTTL)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	q := &b.quarantine
-	// until only falls, so an expired backoff must be replaced. Otherwise this key would get none.
+	// The code below never moves q.until later. So an expired backoff must be replaced, or this key
+	// would get no backoff.
 	if q.keys == nil || at >= q.until {
 		*q = quarantineBackoff{keys: make(map[string]bool), until: at + maxBackoff}
 	}
@@ -157,8 +159,8 @@ func (b *backoff) keyErr(key string) error {
 	return b.quarantineErr(current, refused)
 }
 
-// anyErr returns the refusal of any running backoff. A caller has then just asked the node, so the
-// health check need not.
+// anyErr returns the refusal of any running backoff, or nil. During a backoff, a caller has just
+// asked the node, so the health check need not ask again.
 func (b *backoff) anyErr() error {
 	if refusal := b.refusalErr(); refusal != nil {
 		return refusal

@@ -9,15 +9,17 @@ import (
 // maxBackupTime is how long a connection that acknowledges nothing may pass for a backup.
 const maxBackupTime = 10 * time.Minute
 
-// A backupWatch keeps a backup, as with redis-cli --rdb, out of the warnings about Redis replicas.
-// INFO lists both alike, but a backup never acknowledges data, and soon leaves. It affects no vote.
+// A backupWatch recognizes a backup, such as redis-cli --rdb, so that the backup causes no warning
+// about Redis replicas. INFO lists a backup as a Redis replica, but a backup never acknowledges
+// data, and soon disconnects. No vote depends on a backupWatch.
 type backupWatch struct {
 	connected   bool          // INFO lists Redis replicas, and none has acknowledged anything
 	connectedAt time.Duration // since when, by the local monotonic clock
 	readAt      time.Duration // of the last INFO, likewise
 }
 
-// observe records a reply to INFO that lists so many Redis replicas. info may be empty.
+// observe records a reply to INFO. The argument listed is the number of Redis replicas in the
+// reply, and info is its text, which may be empty.
 func (w *backupWatch) observe(listed int, info string, at time.Duration) {
 	state := redisnode.ParseReplication(info)
 	if !w.connected {

@@ -10,8 +10,8 @@ import (
 
 // This file finds out why a node is in quarantine. Only texts depend on that, and no vote does.
 
-// causeOf returns why the dataset that has replied to an admission got its quarantine. Call it
-// before that reply is stored. Called with g.mu held.
+// causeOf returns the cause of the quarantine that the reply to an admission shows. It compares the
+// reply with the previous one, so call it before the reply is stored. Called with g.mu held.
 func (g *Guard) causeOf(
 	state redisnode.Replication, reply script.Reply, o origin,
 ) redisnode.QuarantineCause {
@@ -26,15 +26,17 @@ func (g *Guard) causeOf(
 		return redisnode.Failover
 	}
 	// A server that was promoted on Monday and flushed on Friday still shows its previous identity.
-	// A client that starts on Friday cannot tell which of the two has started the quarantine.
+	// A client that starts on Friday cannot tell whether the promotion or the flush has started the
+	// quarantine.
 	return redisnode.FailoverOrNewData
 }
 
-// forgetOldCause drops the cause if a vote shows a later quarantine than the last admission did.
-// After a flush, another client may have admitted the node first.
+// forgetOldCause resets the cause to NewData if a vote shows a later quarantine than this client's
+// last admission did. That happens if the node was flushed, and another client admitted it first.
+// The stored cause then belongs to the earlier quarantine.
 //
-// A client that arrives late after a failover also restarts the quarantine. The other clients cannot
-// tell that from a flush, so their texts then no longer name the failover.
+// The quarantine also restarts when a client reaches the new primary late after a failover. The
+// other clients cannot tell that from a flush, so their texts then no longer name the failover.
 func (g *Guard) forgetOldCause(vote script.Reply) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -43,8 +45,9 @@ func (g *Guard) forgetOldCause(vote script.Reply) {
 	}
 }
 
-// withCause adds to a *WaitError what the guard knows about the quarantine. That includes whether
-// it goes by the node's run ID, which can change without a restart behind a proxy.
+// withCause returns err. If err is a *WaitError, withCause adds the cause of the quarantine. It
+// also notes whether the guard identifies the dataset by its run ID, because behind a proxy that ID
+// can change without a restart.
 func (g *Guard) withCause(err error) error {
 	if wait, ok := err.(*WaitError); ok {
 		g.mu.Lock()

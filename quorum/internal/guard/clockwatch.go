@@ -22,10 +22,12 @@ import (
 // as it does while a machine is suspended or a container is frozen. The nodes then keep voting, and
 // the step is subtracted from the validity of this client's locks.
 //
-// That is not safe if the nodes' clocks did jump, and a single node is always most nodes. Their
-// keys have then expired early and no quarantine starts, so a rival can take a lock before its
-// holder notices. The guarantees exclude such a jump. Any step goes unnoticed until a client that
-// knew the node contacts it.
+// That assumption is not safe if the nodes' clocks really did jump. The keys have then expired
+// early and no quarantine starts, so a rival can take a lock before its holder notices. A client
+// with a single node makes the assumption for every step. The guarantees exclude such a jump.
+//
+// A step is noticed only when a client that has sampled the node's clock before contacts the node
+// again.
 
 var errClockStepped = errors.New("its clock was stepped")
 
@@ -46,11 +48,12 @@ type clockWatch struct {
 	localStepAt time.Duration // when it was detected, by the monotonic clock
 }
 
-// attributeStep decides whose clock caused the step that g has detected. It first samples all other
-// nodes, because their samples from before the step prove nothing.
+// attributeStep decides whose clock caused the step that g has detected. It first takes a new
+// sample of every other node's clock, because a sample from before the step cannot show the step.
 //
-// wallShift is how far the local wall clock has moved against the monotonic one. That alone proves
-// nothing either, because the node may run on this machine.
+// wallShift is how far the local wall clock has moved against the monotonic clock. A shift does not
+// prove that only the local clock stepped, because the node may run on this machine. The argument
+// limit is the largest step that is ignored; see vote.StepLimit.
 func (w *clockWatch) attributeStep(g *Guard, wallShift, limit time.Duration) {
 	select {
 	case w.busy <- struct{}{}:
@@ -64,9 +67,10 @@ func (w *clockWatch) attributeStep(g *Guard, wallShift, limit time.Duration) {
 		if step == 0 {
 			return // attributed to the local clocks in the meantime
 		}
-		// Suppose that this machine wakes at 03:00:00, and that two of three nodes show the step at
-		// once. The third reconnects at 03:00:02. Its step is the same one, although no other node
-		// shows it any more.
+		// Suppose that this machine wakes at 03:00:00. Two of three nodes show the step at once, so
+		// the step is attributed to the local clocks and cleared on both. The third node reconnects
+		// at 03:00:02, and is now the only node that shows the step. Without this check, it would
+		// get a needless quarantine.
 		if w.localStep != 0 && g.clock.clearStep(w.localStep, limit, w.localStepAt) {
 			return
 		}
@@ -107,8 +111,9 @@ func (w *clockWatch) sampleOthers(except *Guard) {
 	}
 }
 
-// countSteps counts the nodes that recently showed a step of this size. Of the other nodes, it
-// counts as silent those whose last sample is older than at.
+// countSteps counts the nodes that recently showed a step of this size. Any other node counts as
+// silent if its last sample was taken before the step was detected. The argument at is the time of
+// that detection.
 func (w *clockWatch) countSteps(
 	step time.Duration, at clock.Reading, limit time.Duration,
 ) (same, silent int) {
@@ -139,15 +144,18 @@ func (w *clockWatch) attributeToNode(g *Guard, step time.Duration) {
 // attributeToLocal handles a step that most nodes show. The local clocks were paused, so the nodes
 // keep voting.
 //
-// The callback gets only the part of the step that the local wall clock missed. If the machine was
-// suspended for 15 s and its wall clock has caught up, the validity of each lock has already fallen
-// by 15 s. The callback would subtract that time again.
+// OnLocalClockStep gets only the part of the step that the local wall clock missed. Suppose that
+// the machine was suspended for 15 s, and that its wall clock has caught up. The validity of each
+// lock has then already fallen by 15 s. Given the whole step, the callback would subtract that time
+// again.
 func (w *clockWatch) attributeToLocal(step, wallShift, limit time.Duration) {
 	w.localStep = step
 	w.localStepAt = w.now().Mono
 	for _, g := range w.guards {
 		g.clock.clearStep(step, limit, math.MaxInt64)
 	}
+	// The drift allowance of the locks covers a remainder within the limit. The callback would log
+	// a needless warning, and could discard the rounds that are in flight.
 	if missed := step - wallShift; missed.Abs() > limit && w.settings.OnLocalClockStep != nil {
 		w.settings.OnLocalClockStep(missed)
 	}

@@ -25,12 +25,20 @@
 //
 // # Terms
 //
-// A dataset is the data of a Redis server between two restarts or flushes, identified by its
-// replication ID. The handshake reads a node's INFO and then runs an admission, the script that
-// records when the dataset may start to vote. Until then the node is in quarantine, which lasts
-// long enough for every lock that the node may have lost to expire. A refusal is an error that says
-// why a reachable node does not vote. A stop is the time in which a node does not vote because too
-// few of its servers are connected. A void call has set its key, but is no vote.
+//   - A dataset is the data of a Redis server between two restarts or flushes, identified by its
+//     replication ID.
+//   - The handshake reads a node's INFO and then runs an admission.
+//   - An admission is a run of admit.lua, which records when the dataset may start to vote. It
+//     writes the node's record, the key ql:node.
+//   - A quarantine is the time until the dataset may vote. It lasts long enough for every lock that
+//     the node may have lost to expire.
+//   - A refusal is an error that says why a reachable node does not vote.
+//   - A node's servers are its primary and its Redis replicas. A primary has its majority while
+//     more than half of those servers, including itself, are connected.
+//   - A stop is the time in which a node does not vote because its primary lacks that majority.
+//   - A plain address is the address of a node that uses neither Sentinel nor Redis Cluster.
+//   - A guarded call asks for a vote. It counts only if the node has the expected dataset.
+//   - A void call has set its key, but is no vote.
 //
 // # Tests
 //

@@ -9,12 +9,13 @@ import (
 
 // This file deals with a primary that keeps running after a failover. See also admit.lua.
 
-// isReplacedPrimary reports whether an admission reached the predecessor of the guard's dataset,
-// and that server lacks its majority. The guard then keeps its dataset. Called with g.mu held.
+// isReplacedPrimary reports whether an admission reached the old primary that the guard's current
+// dataset has replaced, and whether that old primary lacks its majority. If both are true, the
+// guard does not store the old primary's dataset. Called with g.mu held.
 //
-// Suppose that B replaces A at 03:00, and that a pool keeps a connection to A. A request reaches A
-// at 03:05, and the next one reaches B. If the guard had stored A's dataset, it would restart the
-// quarantine of B at each such return; see isOlderDataset.
+// Suppose that B replaces A at 03:00, and that a connection pool keeps a connection to A. A request
+// reaches A at 03:05, and the next request reaches B. If the guard stored A's dataset, it would
+// restart B's quarantine each time that a request reached B again; see isOlderDataset.
 //
 // If A has its majority again, the failover was undone, and A is admitted as usual.
 func (g *Guard) isReplacedPrimary(state redisnode.Replication, reply script.Reply) bool {
@@ -22,8 +23,10 @@ func (g *Guard) isReplacedPrimary(state redisnode.Replication, reply script.Repl
 		2*(1+state.Replicas) <= reply.Servers
 }
 
-// overlap returns how long a replaced primary can keep voting. TrustReplicas promises that it has
-// stopped, but a user with min-replicas-to-write may rely on that setting to stop it.
+// overlap returns how long a replaced primary can keep voting. With TrustReplicas that time is 0,
+// because the user promises that the old primary has stopped. The exception is a server with
+// min-replicas-to-write: the user may rely on that setting, which stops the old primary only after
+// a delay.
 func (g *Guard) overlap() time.Duration {
 	if g.settings.TrustReplicas && g.info.cached().details.MinReplicas == 0 {
 		return 0
@@ -32,8 +35,9 @@ func (g *Guard) overlap() time.Duration {
 }
 
 // minReplicasWarning returns a warning if Sentinel or a Redis Cluster can promote a Redis replica,
-// and nothing then stops the writes on the old primary. Behind a plain address, only the operator
-// knows whether the setting is needed. Called with g.mu held.
+// and min-replicas-to-write is not set. Nothing would then stop the writes on the old primary. A
+// node behind a plain address gets no warning, because only the operator knows whether it needs the
+// setting. Called with g.mu held.
 func (g *Guard) minReplicasWarning(server serverState) string {
 	details := server.backups.withoutBackups(server.details)
 	redialer, ok := g.node.(redisnode.Redialer)

@@ -22,8 +22,8 @@ type env struct {
 
 func (e *env) now() clock.Reading { return e.settings.Clock.Now() }
 
-// A Group has the guards of a client's nodes, and what only a comparison of the nodes shows: which
-// of them lead to the same server, and whose clock was stepped. It is safe for concurrent use.
+// A Group has the guards of a client's nodes. It compares the nodes to find out which of them lead
+// to the same server, and whose clock was stepped. It is safe for concurrent use.
 type Group struct {
 	*env
 	guards  []*Guard
@@ -33,8 +33,8 @@ type Group struct {
 
 // NewGroup returns the guards of the nodes. It does not connect to them.
 //
-// After a clock step the group calls sampleClock, until stopped is closed. That function must pass
-// a request for the node's time through the node's guard, and wait for the outcome.
+// The group calls sampleClock after a clock step, unless the channel stopped is closed. sampleClock
+// must pass a request for the node's time through the node's guard, and wait for the outcome.
 func NewGroup(
 	nodes []redisnode.Node, settings Settings, commands *command.Builder, stopped <-chan struct{},
 	sampleClock func(node int),
@@ -54,7 +54,8 @@ func NewGroup(
 func (g *Group) Guard(node int) *Guard { return g.guards[node] }
 
 // Offset returns how far the local wall clock is behind the median of the nodes' clocks. The quorum
-// clock is the wall clock plus this offset. It is unknown until a majority has answered once.
+// clock is the wall clock plus this offset. The offset is unknown until a majority of the nodes has
+// answered once.
 func (g *Group) Offset() (offset time.Duration, known bool) {
 	now := g.now()
 	var offsets []time.Duration

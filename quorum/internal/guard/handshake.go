@@ -2,8 +2,8 @@ package guard
 
 import "context"
 
-// Most functions of the handshake return two errors. refusal says why the node does not vote, and
-// err says that the node could not be reached.
+// Most functions of the handshake return two errors. The result refusal says why the node does not
+// vote. The result err says that the node could not be reached.
 
 // HandshakeTrips is the largest number of round trips in a handshake.
 const HandshakeTrips = 4

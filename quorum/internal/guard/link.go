@@ -19,7 +19,8 @@ type link struct {
 }
 
 // Exec sends a batch to the node once, and samples the node's clock from the replies. It checks no
-// votes. It recovers from panics, because an application's client can have its own hooks.
+// votes. It turns a panic into an error, because the application's Redis client can have hooks that
+// panic.
 func (l *link) Exec(ctx context.Context, batch *redisnode.Batch) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -39,8 +40,8 @@ func (l *link) Exec(ctx context.Context, batch *redisnode.Batch) (err error) {
 	}
 	if err = redisnode.AsTimeout(err); err == nil {
 		stepped := l.clock.sample(batch, batch.Sent, l.now(), redisnode.IsTestServer(l.node))
-		// A batch can be sent again after a broken connection. The clock watch may have cleared the
-		// step by then, so only the first reply shows it.
+		// Stepped stays set if the batch is sent again after a broken connection. The clock watch
+		// may have cleared the step by then, so the second reply would not show the step.
 		batch.Stepped = batch.Stepped || stepped
 		for i := range batch.Calls {
 			if batch.Calls[i].Err != nil {

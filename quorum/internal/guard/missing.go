@@ -33,8 +33,9 @@ func (r *recount) newMissingReplicasError(replicas, missing int) *missingReplica
 	return e
 }
 
-// ReplicaWait returns the time until the node votes without its missing Redis replicas, or 0 if
-// that needs an operator. The status page and the metrics find the error by this method and Remedy.
+// ReplicaWait returns the time until the node votes without its missing Redis replicas, or 0 if the
+// stop does not end by itself. The status page and the metrics recognize this error type by its
+// methods ReplicaWait and Remedy.
 func (e *missingReplicasError) ReplicaWait() time.Duration { return e.left }
 
 // Remedy returns what an operator can do to end the stop.
@@ -81,8 +82,8 @@ func (e *missingReplicasError) Error() string {
 		cause, e.obstacle, afterRemoval)
 }
 
-// withOutlook returns the refusal of an admission. If the node is missing Redis replicas, it first
-// finds out how that stop ends.
+// withOutlook returns the given refusal of an admission. If the refusal is about missing Redis
+// replicas, withOutlook first adds when the stop will end, or why it will not end by itself.
 func (g *Guard) withOutlook(ctx context.Context, refusal error) error {
 	stop, ok := refusal.(*missingReplicasError)
 	if !ok {
@@ -113,8 +114,9 @@ func (g *Guard) reportStop(stop *missingReplicasError) {
 	g.mu.Lock()
 	last, now := &g.reportedReplicas, g.now()
 	changed := last.stop == nil || last.stop.Remedy() != stop.Remedy()
-	// A pool can reach a replaced primary and its successor in turn. The stop then ends and starts
-	// again with every few requests, and each start would be logged.
+	// A connection pool can reach a replaced primary and the new primary in turn. The stop then
+	// ends and starts again every few requests. So such a stop is reported only once a minute, and
+	// not at each start.
 	dueAtOnce := changed && !stop.replaced
 	due := dueAtOnce || last.stopAt.IsZero() || now.Since(last.stopAt) >= stopReportInterval
 	if due {
@@ -131,8 +133,8 @@ func (g *Guard) reportStop(stop *missingReplicasError) {
 	}
 }
 
-// reportReplicaCount reports the number of Redis replicas that the node counts: when it first has
-// any, and when a stop has ended with fewer.
+// reportReplicaCount reports the node's recorded number of Redis replicas. It does so when the node
+// first has a Redis replica, and when a stop has ended with fewer Redis replicas than before.
 func (g *Guard) reportReplicaCount() {
 	g.mu.Lock()
 	last := &g.reportedReplicas

@@ -22,9 +22,9 @@ type nodeClock struct {
 	beforeStep time.Duration // the time of the sample before that, by the local monotonic clock
 }
 
-// sample reads the node's time from the first reply in the batch that has it. It reports whether
-// the node's clock was stepped, now or within the largest MaxTTL. That never applies to a test
-// server: a test may set the clock of miniredis, and no key expires by that clock.
+// sample reads the node's time from the first reply in the batch that contains a time. It reports
+// whether the node's clock was stepped, now or within the largest MaxTTL. It never reports a step
+// for a test server: a test may set the clock of miniredis, and no key expires by that clock.
 func (c *nodeClock) sample(
 	batch *redisnode.Batch, sent, received clock.Reading, testServer bool,
 ) (stepped bool) {
@@ -104,11 +104,12 @@ func (c *nodeClock) matchesStep(step, limit time.Duration) bool {
 	return vote.Together([]time.Duration{c.step}, step, limit) == 1
 }
 
-// compareStep reports whether the node recently showed a step of this size, and whether its last
-// sample is older than at.
+// compareStep returns two results. same is true if the node showed a step of this size within the
+// largest MaxTTL. silent is true if the node's last sample was taken before the given time.
 //
-// An old step does not count. Otherwise two of three nodes that each gained an hour, one on Monday
-// and one on Friday, would pass for a pause of the local clocks.
+// An older step does not count. Suppose that two of three nodes each gain an hour, one on Monday
+// and one on Friday. If Monday's step counted, the client would take Friday's step for a pause of
+// the local clocks, and would start no quarantine.
 func (c *nodeClock) compareStep(step, limit time.Duration, at clock.Reading) (same, silent bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -117,8 +118,9 @@ func (c *nodeClock) compareStep(step, limit time.Duration, at clock.Reading) (sa
 
 // clearStep forgets the node's last step if it has this size, and reports whether it did.
 //
-// before is when the local clocks were found to have stepped. If the node has answered since then
-// without a step, its step came later and is its own, so it stays.
+// The argument before is the time when a step of the local clocks was detected. If the node has
+// answered since then without showing a step, the node's own clock has stepped later. clearStep
+// keeps such a step.
 func (c *nodeClock) clearStep(step, limit, before time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

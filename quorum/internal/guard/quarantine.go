@@ -13,11 +13,11 @@ import (
 // A Quarantine is what a node's reply says about its quarantine. The zero value means that nothing
 // is known.
 //
-// A quarantine lasts for the largest MaxTTL of all clients, but a node that loses its data forgets
-// that value too. Suppose that one client has a MaxTTL of 60 s, and that a node restarts empty at
-// 03:00:00. A client with 10 s admits it, so the node votes from 03:00:10. The other nodes still
-// report 60 s. So the client checks each vote against the reports of all nodes, and counts none
-// from this node before 03:01:00.
+// A quarantine lasts for the largest MaxTTL of all clients, but a node that loses its data loses
+// that value too. Suppose that client A has a MaxTTL of 60 s, and that a node restarts empty at
+// 03:00:00. Client B, with a MaxTTL of 10 s, admits the node, so the node votes from 03:00:10. The
+// other nodes still report 60 s. So B checks each vote against the largest MaxTTL that any node has
+// reported, and counts no vote from the restarted node before 03:01:00.
 type Quarantine struct {
 	left   time.Duration // when the node replied; 0 or less if the quarantine was over
 	maxTTL time.Duration // the largest MaxTTL that the node knows
@@ -37,8 +37,11 @@ func QuarantineOf(r script.Reply) Quarantine {
 }
 
 // nodeQuarantineEnd returns when a quarantine ends as far as the node knows, by the node's clock.
-// The dataset was first admitted at since, its admission lets it vote at from, and maxTTL is the
-// largest MaxTTL that the node knows.
+// The arguments are fields of ql:node:
+//
+//   - since: when the dataset was first admitted
+//   - from: the earliest time at which the dataset may vote
+//   - maxTTL: the largest MaxTTL that the node knows
 func nodeQuarantineEnd(since, from, maxTTL time.Duration) time.Duration {
 	return max(from, since+maxTTL)
 }
@@ -54,8 +57,8 @@ func (e *env) maxTTLExcess(maxTTL time.Duration) time.Duration {
 }
 
 // CheckVote returns a *WaitError if the reply to a vote request shows a quarantine. If the node
-// itself says so, further requests for the key are suspended briefly. sentAt is the start of the
-// round, by the local monotonic clock.
+// itself has refused the vote, CheckVote also suspends further requests for the key briefly. sentAt
+// is the start of the round, by the local monotonic clock.
 func (g *Guard) CheckVote(key string, reply script.Reply, sentAt time.Duration) (err error) {
 	refused := reply.Letter == script.Quarantined
 	if reply.Since != 0 {
@@ -74,14 +77,15 @@ func (g *Guard) CheckVote(key string, reply script.Reply, sentAt time.Duration) 
 // RecheckVote returns a *WaitError if a vote no longer counts, because a larger MaxTTL has become
 // known since CheckVote.
 //
-// In a client's first round, the restarted node can answer before the nodes that know that MaxTTL.
+// In a client's first round, a restarted node can answer before the nodes that know the larger
+// MaxTTL. CheckVote then accepts a vote that comes too early.
 func (g *Group) RecheckVote(q Quarantine) error {
 	const refused = false // the node has voted
 	return g.quarantineErr(q, refused)
 }
 
-// quarantineErr returns an error if a node that reported q may not vote yet. refused is true if the
-// node said so itself.
+// quarantineErr returns an error if a node that reported q may not vote yet. The argument refused
+// is true if the node itself has refused the vote.
 func (e *env) quarantineErr(q Quarantine, refused bool) error {
 	if q.left == exempt {
 		return nil

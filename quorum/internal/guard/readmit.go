@@ -13,9 +13,9 @@ import (
 // admission and retries those calls once. If no other client has admitted the dataset yet, its
 // quarantine starts now.
 //
-// It also corrects an admission that lies in the node's future. Suppose that a quarantine starts at
-// 03:00:00, and that the node's clock is then set back to 02:00:05. Without a new admission, the
-// node would not vote for an hour.
+// readmitAndRetry also runs an admission if the start of the quarantine lies in the future by the
+// node's clock. Suppose that a quarantine starts at 03:00:00, and that the node's clock is then set
+// back to 02:00:05. Without a new admission, the node would not vote for an hour.
 func (g *Guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) error {
 	var retry []int
 	inFuture, changed := false, false
@@ -50,9 +50,10 @@ func (g *Guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) err
 		return err
 	}
 	id, off := g.expected()
-	// A void call has set its key, because ql:node still had the old ID. If only the ID has
-	// changed, as for a remote backup, the retry wins the vote. But a server that has restarted
-	// from an old snapshot may have issued a stale fencing token, so its call is not retried.
+	// A void call has set its key, because ql:node still had the old ID. Such a call is retried
+	// only if the server has kept its data under the new ID, as after a remote backup. The retry
+	// then wins the vote. Otherwise the server may have restarted from an old snapshot, and the
+	// call may have got a stale fencing token.
 	if changed && !g.wasKeptFrom(batch.Identity) {
 		retry = slices.DeleteFunc(retry, func(i int) bool { return batch.Calls[i].Void })
 	}

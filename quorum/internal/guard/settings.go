@@ -18,8 +18,9 @@ type Settings struct {
 	Prefix      string        // of all keys
 	Clock       clock.Clock
 
-	// MaxNodeTimeout, if it is above NodeTimeout, replaces that timeout. NodeTimeout is then only
-	// how long a call that a majority has answered waits at least for the other nodes.
+	// MaxNodeTimeout is how long one node may take to answer, if it is larger than NodeTimeout.
+	// NodeTimeout then has only one use: after a majority has answered, it is the shortest time
+	// that a call waits for the other nodes.
 	MaxNodeTimeout time.Duration
 
 	// Guard enables the restart guard: a node that lost its data does not vote for MaxTTL.
@@ -46,16 +47,18 @@ type Settings struct {
 	// Warn is called with a warning about a node, once for each text.
 	Warn func(node int, text string)
 
-	// OnHandshake is called after the first handshake with a node, and again whenever the node
-	// enters a new quarantine. left is the time until the node votes.
+	// OnHandshake is called after the first handshake with a node, with the argument first set. It
+	// is called again when the node is in a new quarantine, but not before the last reported
+	// quarantine was due to end. The argument left is the time until the node votes.
 	OnHandshake func(node int, left time.Duration, first bool)
 
-	// OnReplicaCount is called with the number of Redis replicas that a node counts: when it first
-	// has any, and when it votes again with fewer than before.
+	// OnReplicaCount is called with a node's recorded number of Redis replicas. It is called when
+	// the node first has a Redis replica, and when the node votes again with fewer than before.
 	OnReplicaCount func(node, before, now int)
 
 	// OnMissingReplicas is called instead of Warn, about once a minute, while a node lacks too many
-	// Redis replicas to vote. left is the time until it votes, or 0 if that needs an operator.
+	// Redis replicas to vote. The argument left is the time until the node votes, or 0 if the node
+	// will not resume by itself.
 	OnMissingReplicas func(node int, left time.Duration, err error)
 
 	// OnHealthChange is called when a node starts to fail, and with a nil error when it recovers.
@@ -70,14 +73,16 @@ type sealedCallbacks = sealed.Box[callbacks]
 
 // callbacks are the settings that only this module can use.
 type callbacks struct {
-	// OnRefusal is called instead of Warn each time that a check finds a node up, but refusing
-	// requests. It gets a nil error for each check that passes.
+	// OnRefusal is called instead of Warn each time that a check finds that a node is up but
+	// refuses requests. It is also called, with a nil error, for each check that passes.
 	OnRefusal func(node int, err error)
 }
 
-// LimitsOf returns the two timeouts of s under names that have one meaning each. The fields of
-// Settings keep their released names, and no other code reads them. Elsewhere, "NodeTimeout" means
-// that of redlock.Config, which is the RequestTimeout.
+// LimitsOf converts the timeouts of s to a timing.Limits. No other code reads the two fields.
+//
+// Settings.NodeTimeout has two meanings, but keeps its released name. It is the MinorityWait, and
+// it is also the RequestTimeout unless MaxNodeTimeout is larger. Elsewhere, "NodeTimeout" means
+// redlock.Config.NodeTimeout, which is the RequestTimeout.
 func LimitsOf(s Settings) timing.Limits {
 	return timing.Limits{
 		RequestTimeout: max(s.NodeTimeout, s.MaxNodeTimeout),
