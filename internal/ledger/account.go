@@ -9,14 +9,16 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// This file says what a job with a checkpoint owes, for readers that cannot reach its database.
-// Replicas report their copies of the checkpoint, and the results of later runs correct those
-// reports. For example, a report of 09:30 names the ticks of 08:00 and 09:00. If the tick of 08:00
-// succeeds at 09:31, only that of 09:00 is still owed.
+// This file works out which ticks a job with a checkpoint (WithExactlyOnce) still owes, for readers
+// that cannot reach the job's database. A tick is owed if it is due, and its work has not
+// committed. Each replica stores a report of those ticks on the nodes, based on its copy of the
+// checkpoint. The results of later runs correct the report. For example, a report of 09:30 names
+// the ticks of 08:00 and 09:00. If the tick of 08:00 succeeds at 09:31, only the tick of 09:00 is
+// still owed.
 //
 // A report can be stale. So the result is used only for display, and to refuse requests early. The
-// checkpoint decides which scheduled ticks run. A report lacks the database's error, which may hold
-// secrets.
+// checkpoint decides which scheduled ticks run. A report leaves out the database's error, because
+// an error may hold secrets.
 
 // An account has what the nodes know about a job's checkpoint. Times are in ms.
 type account struct {
@@ -55,8 +57,8 @@ func newAccount(jobs []*script.Job, now int64) (a account) {
 	return a
 }
 
-// LastReport returns the oldest tick of the newest report of owed ticks, and when a replica wrote
-// that report. Both are zero if it has no tick.
+// LastReport returns the oldest tick in the newest report of owed ticks, and the time at which a
+// replica wrote that report. Both results are zero if the report has no tick.
 func (r Snapshot) LastReport() (oldest, written time.Time) {
 	report := newAccount(r.nodes, 0).report
 	if report.Count == 0 {
@@ -65,8 +67,8 @@ func (r Snapshot) LastReport() (oldest, written time.Time) {
 	return timeOf(report.First()), timeOf(report.Written)
 }
 
-// addTo adds the ticks that are owed or were given up to a history. In two cases, no tick counts as
-// owed:
+// addTo adds to h the ticks that are owed, and the ticks that Skip has given up. In two cases, no
+// tick counts as owed:
 //
 //   - No majority has answered. The silent nodes may have the success of a tick that looks owed.
 //   - The job has lost WithExactlyOnce. Its last report stays on the nodes, but no replica runs
@@ -101,7 +103,10 @@ func (a account) addTo(h *JobHistory, majority bool) {
 	if countsOwed {
 		a.summarize(h)
 		for i, t := range h.Ticks {
-			// No report names a tick with IfDue, so the job may have been removed before that time.
+			// Unattended makes the tick's description warn that perhaps no replica has the job.
+			// That would mislead if the tick is owed only because its runs fail, while the replicas
+			// keep reporting. A tick with IfDue always gets the warning: no report names it, so the
+			// job may have been removed before its time.
 			mayLackReplica := t.IfDue || a.stopped || h.Owed.Unattended
 			h.Ticks[i].Unattended = t.Owed && mayLackReplica
 		}
@@ -111,8 +116,9 @@ func (a account) addTo(h *JobHistory, majority bool) {
 // movedSinceReport returns the time to which runs or a Skip have moved the checkpoint since the
 // report, or 0.
 //
-// Earlier moves do not count. Suppose that the tick of 08:00 succeeds, and that at 08:30 a backfill
-// moves the checkpoint back to 06:00. The report of 08:31 names that tick again, and it is owed.
+// Moves from before the report do not count. Suppose that the tick of 08:00 succeeds, and that at
+// 08:30 a backfill moves the checkpoint back to 06:00. The report of 08:31 names that tick again.
+// The tick is then owed, in spite of its earlier success.
 func (a account) movedSinceReport(ticks []TickStatus) (through int64) {
 	for _, t := range ticks {
 		ended := t.Began.Add(t.Took).UnixMilli()
@@ -138,13 +144,15 @@ func (h *JobHistory) addTicks(times []int64, after int64) {
 	}
 }
 
-// markGivenUp reports whether t was given up, and no backfill has brought it back. If so, it notes
-// that in t.
+// markGivenUp reports whether Skip has given up the tick t, and no backfill has brought the tick
+// back. If so, markGivenUp sets the status of t to StatusGivenUp.
 func (a account) markGivenUp(t *TickStatus) bool {
 	at := t.At.UnixMilli()
-	// Skip gives up the tick of 08:00 at 08:30, and a backfill at 09:00 brings it back. The record of
-	// Skip stays. The tick is then owed again, runs, succeeds, and is finally pruned. In none of those
-	// states may it read as given up. But a failure that has outlasted the pruning shows no success.
+	// Suppose that Skip gives up the tick of 08:00 at 08:30, and that a backfill at 09:00 brings
+	// the tick back. The nodes keep the record of the Skip. The tick is then owed again, runs,
+	// succeeds, and is finally pruned. It must not read as given up in any of those states. But if
+	// the nodes still have a failed run from the pruned period, the tick was not pruned as a
+	// success.
 	isOwedAgain := at > a.settled
 	runsOrSucceeded := t.Status == StatusDone || t.Status == StatusRunning
 	mayHaveSucceeded := at <= a.pruned && t.Token == 0
@@ -168,19 +176,21 @@ func (a account) markOwed(t *TickStatus) {
 	unfinished := t.hasCheckpoint && t.Status != StatusDone
 	switch {
 	case at <= a.settled:
-		// If the reply to COMMIT is lost, the run of 08:00 fails, although its tick is no longer owed.
-		// A run in progress is not Passed: it may have just committed, and will store its success.
+		// If the database's reply to COMMIT is lost, the run of 08:00 fails, although its tick is
+		// no longer owed. Such a tick is Passed. A run in progress is not Passed: it may have just
+		// committed, and will then store its success.
 		t.Passed = unfinished && t.Status != StatusRunning
 		t.Committed = t.Passed && (at == r.Done || strings.HasPrefix(t.Err, NotRepeated))
-		// The tick of 03:00 fails, and the job is then moved to 04:00. The report owes nothing before
-		// 04:00, although the checkpoint has not moved.
+		// Suppose that the tick of 03:00 fails, and that an edit then moves the job to 04:00. The
+		// report owes nothing before 04:00, although the checkpoint has not moved. So the edit has
+		// removed the tick.
 		t.Removed = t.Passed && at > a.reached
 	case !t.hasCheckpoint && t.Began.UnixMilli() >= r.AsOf:
-		// During a deploy, a replica without the option has run the tick since the report.
+		// During a deploy, a replica without WithExactlyOnce has run the tick since the report.
 	case r.Names(at), unfinished:
 		t.Owed = true
 	case t.Token != 0, at > a.now:
-		// A replica without the option has handled the tick, or it is not due yet.
+		// A replica without WithExactlyOnce has handled the tick, or the tick is not due yet.
 	case r.MayOmit(at), t.Status != StatusUnknown && (at >= r.Before || at < r.First()):
 		// The caller has asked about a time, such as 08:17, that the report does not rule out:
 		//
@@ -188,7 +198,8 @@ func (a account) markOwed(t *TickStatus) {
 		//   - The report ends at 08:00.
 		//   - The report starts at 09:00, but its replica has never loaded the checkpoint.
 		//
-		// In the last two cases the nodes must have data for 08:17, or its tick may have succeeded.
+		// In the last two cases, the nodes must have data for 08:17. Otherwise a tick at that time
+		// may have succeeded without leaving a record.
 		t.Owed = true
 		t.IfDue = true
 	}
@@ -220,21 +231,27 @@ func (a account) summarize(h *JobHistory) {
 		o.Ticks += r.Count - len(r.Times)
 	}
 	outdated := a.now-max(r.Before, r.Written) > ReportInterval.Milliseconds() // no replica is up
-	// The count can be too low if the last report is old, or if the replica that wrote it lacks
-	// the checkpoint or has stopped counting. And once all named ticks have committed, nothing says
-	// how many of the others remain.
+	// The count can be too low in these cases:
+	//
+	//   - The last report is old.
+	//   - The replica that wrote the report has never loaded the checkpoint.
+	//   - That replica has stopped counting, at script.MaxCounted ticks.
+	//   - All ticks that the report names have committed. Nothing then says how many remain of the
+	//     ticks that the report only counts.
 	isIncomplete := r.AsOf == 0 || r.Count >= script.MaxCounted
 	mayBeMore := outdated || isIncomplete || r.MayOmit(at)
 	o.AtLeast = at < r.Before && mayBeMore
-	// If the last report is from 08:40, no replica seems to have the job at 09:00. But a replica that
-	// still runs the tick has it.
+	// A replica with the job repeats its report. So if the last report is from 08:40, then at 09:00
+	// no replica seems to have the job. But if the oldest tick is still running, its replica has
+	// the job.
 	silent := a.now-max(r.Written, oldest.Began.UnixMilli()) > maxSilence.Milliseconds()
 	o.Unattended = a.stopped || (silent && oldest.Status != StatusRunning)
 	// A report gives the cause for its first tick only. That tick may have committed since.
 	if at == r.First() && owedClauses[r.Cause] != "" {
 		o.Cause = r.Cause
 	}
-	// The run fails at 08:00, and the database from 08:05 on. The run's error is then not the cause.
+	// If the run fails at 08:00 and the database fails from 08:05 on, the cause is the database,
+	// and not the run's error.
 	hasOtherCause := o.Cause != "" && o.Cause != OwedByRun
 	if oldest.Status != StatusFailed || hasOtherCause {
 		return

@@ -36,8 +36,8 @@ type CauseSpan struct {
 
 const causeFormat = ".w%d-%d-%d"
 
-// AddTo returns an owner token with the span as its first suffix. A claim that closes ticks as
-// missed thereby stores their cause.
+// AddTo returns the owner token with the span inserted as its first suffix. When a claim with that
+// token records ticks as missed, the records then also store the cause.
 func (s CauseSpan) AddTo(owner string) string {
 	rest := suffixesOf(owner)
 	span := fmt.Sprintf(causeFormat, s.Cause, s.First, s.Last-s.First)
@@ -50,10 +50,11 @@ func suffixesOf(owner string) string {
 	return strings.TrimLeftFunc(random, func(r rune) bool { return r != '.' })
 }
 
-// causeOf returns the cause that an owner token stores for the tick at a time in ms.
+// causeOf returns the cause that an owner token stores for a tick. The argument at is the tick's
+// scheduled time, in ms.
 //
-// One claim can close the ticks from 08:00 to 08:30, and know the cause only from 08:10 on. All
-// their records have the same token, so the span says to which ticks the cause applies.
+// One claim can record the ticks from 08:00 to 08:30 as missed, but know the cause only from 08:10
+// on. All those records have the same token, so the span says to which ticks the cause applies.
 func causeOf(owner string, at int64) Cause {
 	var cause Cause
 	var first, length int64

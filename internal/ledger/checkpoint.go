@@ -35,8 +35,9 @@ const (
 // tick has committed.
 //
 // Suppose that the database's reply to COMMIT is lost at 08:00:05. The run stores a failure,
-// although its work is done. But a run did not succeed if it never called the job's function, or if
-// that function failed or panicked after it had committed by itself.
+// although its work is done, so a failed run may have succeeded. But a run did not succeed if it
+// never called the job's function. It also did not succeed if the function committed by itself, and
+// then failed or panicked.
 func (r Run) MayHaveSucceeded() bool {
 	return r.MayHaveCalled() && !strings.HasPrefix(r.Err, NotRepeated) &&
 		!strings.HasPrefix(r.Err, Panicked)
@@ -66,14 +67,15 @@ func (r Snapshot) Runs() Runs {
 	return runs
 }
 
-// newestAttempt returns the attempt that follows a failure, or else the failure.
+// newestAttempt returns the newest attempt that has begun after the failed run t. It returns t if
+// there is no such attempt.
 //
 // Suppose that attempt 2 fails at 08:01, and that one node misses the commit of attempt 3 at 08:02.
 // That node keeps the failure, so the history still shows attempt 2. If the replica then crashes,
-// the next one would repeat the number 3, and ignore the backoff.
+// the next replica would use the number 3 again, and ignore the backoff.
 //
-// Only an attempt with a checkpoint counts, and not the retry of a replica that has the job with
-// WithAttempts.
+// Only an attempt with a checkpoint counts. A replica that has the job with WithAttempts also makes
+// further attempts, and those are ignored.
 func (r Snapshot) newestAttempt(t TickStatus) TickStatus {
 	for _, ticks := range r.ticks {
 		if a := ticks[t.At.UnixMilli()].LastAttempt(); a.Fencing > t.Token && HasCheckpoint(a.Owner) {
@@ -121,10 +123,12 @@ func (r Runs) NeverCalled(at time.Time) bool {
 // most of them were emptied at 08:30, a missing record says nothing about the tick of 08:00.
 func (r Runs) wouldKnow(at time.Time) bool { return !r.since.IsZero() && r.since.Before(at) }
 
-// NoneAfter reports whether no run is later than done, and the nodes would know of one at next.
+// NoneAfter reports whether no run is scheduled after the time done, and the nodes would have the
+// record of a run at the time next.
 //
-// A replica asks this before it relies on its copy of a checkpoint. If the copy is done through
-// 07:00 and another replica has claimed the tick of 08:00, the checkpoint may have moved.
+// A replica asks this before it relies on its copy of a checkpoint. Suppose that the copy is done
+// through 07:00, and that another replica has claimed the tick of 08:00. The checkpoint may then
+// have moved, so the copy may be outdated.
 func (r Runs) NoneAfter(done, next time.Time) bool {
 	hasLaterRun := len(r.All) > 0 && r.All[len(r.All)-1].At.After(done)
 	return r.wouldKnow(next) && !hasLaterRun

@@ -70,9 +70,9 @@ func keepNewest(all, records map[script.ControlKey]script.Control) {
 
 // ListedPauses returns the pause records that keep their jobs listed.
 //
-// A job that is resumed at 08:10 stays listed for a day, unless it is forgotten after 08:10. A job
-// that is still paused stays listed even then. Forget refuses such a job, but a replica also
-// forgets a row that was deleted during its pause.
+// A job that is resumed at 08:10 stays listed for a day, unless a forget record is written after
+// 08:10. A job that is still paused stays listed even if it has a forget record. Forget refuses a
+// paused job, but a replica also writes that record for a row that was deleted during its pause.
 func (c Controls) ListedPauses() (pauses []script.Control) {
 	all, now := c.Newest(), c.Now()
 	for key, record := range all {
@@ -85,9 +85,10 @@ func (c Controls) ListedPauses() (pauses []script.Control) {
 	return pauses
 }
 
-// Merge combines a read of all records with the records that the caller already knows. It returns
-// the winning values that have not expired, in a new map. lacking lists the values that must be
-// written back, because a node that answered does not have them. Pinned records come first.
+// Merge combines c, which must be a read of all records, with the records that the caller already
+// knows. The result all is a new map with the winning values that have not expired. The result
+// lacking lists the values that must be written back, because a node that answered does not have
+// them. It starts with the pinned records, which are the pauses in force and the requests.
 func (c Controls) Merge(
 	known map[script.ControlKey]script.Control,
 ) (all map[script.ControlKey]script.Control, lacking []script.Control) {
@@ -111,9 +112,12 @@ func (c Controls) Merge(
 // lacks reports whether a record must be written back to a node.
 //
 // Suppose that a full node evicted records at 08:30, and lacks the record of a Resume of 08:00.
-// Writing that record back would only evict another one. But the node needs a record that was made
-// after 08:30, a pinned record, and a newer value of a record that it still has: it cannot have
-// evicted those.
+// Writing that record back would only evict another record, so lacks returns false. But the node
+// cannot have evicted any of the following, and needs them:
+//
+//   - a record that was made after 08:30;
+//   - a pinned record, that is, a pause in force or a request;
+//   - a newer value of a record that the node still has.
 func lacks(node *script.Controls, record script.Control) bool {
 	if node == nil || record.Expired(node.Time.Milliseconds()) {
 		return false
@@ -156,16 +160,17 @@ func (r Snapshot) LastToken() (token uint64) {
 	return token
 }
 
-// CancelToken returns a fencing token that covers every run that has started. Later claims get
-// larger tokens; see claim.lua.
+// CancelToken returns the fencing token for a cancel record, which cancels all runs with tokens up
+// to that one. The token covers every run that has started. Once the nodes have the record, they
+// give larger tokens to later claims; see claim.lua.
 //
 // The largest recorded token is not enough. Suppose that a run under OverlapAllow is committed on
-// two nodes at 08:20. One of them restarts empty at 08:30, and the other is silent. The read then
-// ends with the run of 08:00. A token encodes the time of its claim, so the token for 08:30 covers
-// the runs that the restarted node has lost.
+// two nodes at 08:20. One of them restarts empty at 08:30, and the other is silent. The newest run
+// in the read is then the run of 08:00. A token encodes the time of its claim, so CancelToken
+// returns the token for 08:30, which covers all runs that the restarted node has lost.
 //
-// The token can still miss such a run if its replica's clock is fast, or if a node has just
-// restarted with old data.
+// The token can still miss such a run if the clock of the run's replica is fast, or if a node has
+// just restarted with old data.
 func (r Snapshot) CancelToken(now time.Time) uint64 {
 	var restarted int64
 	for _, j := range r.nodes {
@@ -178,9 +183,13 @@ func (r Snapshot) CancelToken(now time.Time) uint64 {
 	return max(r.LastToken(), uint64(restarted))
 }
 
-// mayHaveJustRestarted reports whether a node may have restarted empty, and no client has admitted
-// it yet. Such a node has neither the time of its restart nor a tick record. Without the restart
-// guard, no node has that time, so only a record shows that the node has kept its data.
+// mayHaveJustRestarted reports whether a node may have restarted empty so recently that no client
+// has admitted it. The admission stores the time of the restart, j.Since. Until then, the node may
+// have lost a run of any time up to now, and Cancel must cover that run.
+//
+// Without the restart guard, j.Since is 0 on every node, and only a tick record shows that a node
+// has kept its data. Without the check for a record, CancelToken would always use the current time
+// for such nodes, although their recorded tokens are enough.
 func mayHaveJustRestarted(j *script.Job) bool {
 	committed := func(t script.Tick) bool { return t.Record.Owner != "" }
 	return j.Since == 0 && !slices.ContainsFunc(j.Ticks, committed)

@@ -7,12 +7,12 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
-// OtherSchedules returns the job's former schedules, for each node that knows any. description is
-// the caller's schedule.
+// OtherSchedules returns the job's former schedules, in one list for each node that knows any. The
+// argument description names the caller's schedule.
 //
-// Suppose that a row is edited at 08:30, and that a node still stores the old schedule. That
-// schedule is in the result too, but with an empty period. The node says since when its ticks count
-// only after a replica has announced the new one.
+// Suppose that a row is edited at 08:30, and that a node still stores the old schedule as the
+// current one. The old schedule is in the result too, but its Since and Until are zero. The node
+// provides those times only after a replica has announced the new schedule.
 func (r Snapshot) OtherSchedules(description string) (byNode [][]script.FormerSchedule) {
 	for _, j := range r.nodes {
 		if j == nil {
@@ -29,14 +29,15 @@ func (r Snapshot) OtherSchedules(description string) (byNode [][]script.FormerSc
 	return byNode
 }
 
-// ScheduleReplaced reports whether a node shows that the job had another schedule after a time.
-// stopped means that each such node had the job's row as deleted or invalid when that schedule
-// ended.
+// ScheduleReplaced reports whether any node shows that the job had another schedule later than the
+// time after. The result stopped is true if all those nodes show that the job's row was deleted or
+// invalid when the other schedule ended.
 //
-// Suppose that a row's checkpoint is at 08:00, and that the row gets other times at 08:30. If that
-// was an edit, the row still owes the time from 08:00. If it was deleted in between, it does not.
-// So one node that shows an edit keeps that time owed. An edit at 07:00 says nothing about that
-// time, and neither does a node that has lost the schedule.
+// Suppose that a row's checkpoint is at 08:00, and that the row gets a new schedule at 08:30. If
+// the row was only edited, it still owes the time from 08:00 on. If the row was deleted in between,
+// it does not owe that time. So if even one node shows an edit, stopped is false, and the time
+// stays owed. An edit at 07:00 says nothing about the time from 08:00 on. A node that has lost the
+// schedule is ignored too.
 func (r Snapshot) ScheduleReplaced(description string, after time.Time) (replaced, stopped bool) {
 	stopped = true
 	for _, j := range r.nodes {

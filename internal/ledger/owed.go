@@ -85,8 +85,8 @@ func (h *JobHistory) Last() (TickStatus, bool) {
 	return TickStatus{}, false
 }
 
-// MayBeExactlyOnce reports whether the job's last run had a checkpoint, although the job is not
-// marked. Either the option was just removed, or a replica of v0.5.0 has announced the job.
+// MayBeExactlyOnce reports whether the job's last run had a checkpoint, although h.ExactlyOnce is
+// false. Either WithExactlyOnce was just removed, or a replica of v0.5.0 has announced the job.
 func (h *JobHistory) MayBeExactlyOnce() bool {
 	last := slices.IndexFunc(h.Ticks, func(t TickStatus) bool { return t.Token != 0 })
 	return !h.ExactlyOnce && last >= 0 && h.Ticks[last].hasCheckpoint

@@ -21,9 +21,9 @@ const recentBeforePause = 10 * time.Minute
 // PauseIgnoredBy returns the identity of a replica that has recently run the job with a version
 // that ignores pauses. The result is "" if there is no such replica, or if the job is not paused.
 //
-// For a pause from 08:30, the ticks after 08:20 are recent. So is the newest tick, because a daily
-// job may have no other. A tick that such a version has reported as missed names no replica, so the
-// search continues.
+// For a pause from 08:30, the ticks after 08:20 count as recent. The newest tick always counts,
+// because a daily job may have no tick in that period. If the old version has only reported a tick
+// as missed, the tick names no replica, and the search continues with older ticks.
 func (h JobHistory) PauseIgnoredBy() string {
 	if !h.Pause.Pause().InForce() {
 		return ""
