@@ -48,10 +48,10 @@ func (h JobHistory) TickAt(at time.Time) (TickStatus, bool) {
 	return TickStatus{}, false
 }
 
-// MergeJob computes the status of a job's ticks from each node's record. A nil entry is a node that
-// did not answer. newest is the number of recent ticks that the read asked for. requested lists
-// further scheduled times that it asked for, in ms. These ticks are in the result even if nothing
-// is stored for them.
+// MergeJob computes the status of a job's ticks from each node's record. A nil entry in jobs is a
+// node that did not answer. The argument newest is the number of recent ticks that the read asked
+// for. The argument requested lists further scheduled times that the read asked for, in ms. The
+// result has a tick for each of those times, even if nothing is stored for it.
 //
 // Only the replica that ran a tick writes its run result, so a result on one node is proof. A
 // history therefore survives the restart of any minority of the nodes. Ticks without a result
@@ -144,8 +144,9 @@ func (m *merger) tickTimes(pending []time.Time) []int64 {
 	return slices.Sorted(maps.Keys(times))
 }
 
-// listTicks returns the ticks of the history, newest first. The waiting ticks wait for catch-up,
-// and the queued ones for the previous run. drop is the job's last DropCatchUp.
+// listTicks returns the ticks of the history, newest first. The argument waiting lists the ticks
+// that wait for a catch-up run, and queued lists the ticks that wait for the previous run to end.
+// The argument drop is the record of the job's last DropCatchUp.
 func (m *merger) listTicks(waiting, queued []time.Time, drop script.Control) (ticks []TickStatus) {
 	since := m.completeSince()
 	for _, at := range slices.Backward(m.tickTimes(slices.Concat(waiting, queued))) {
@@ -162,8 +163,9 @@ func (m *merger) listTicks(waiting, queued []time.Time, drop script.Control) (ti
 			tick.WaitsForRun = true
 		}
 		tick.Waiting = slices.ContainsFunc(waiting, tick.At.Equal)
-		// A drop of 08:10 to 08:30 does not explain a missed tick of 08:00. And a tick within that
-		// period is dropped only once a replica has recorded it as missed.
+		// If an operator has dropped the ticks from 08:10 to 08:30, a missed tick of 08:00 must not
+		// read as dropped. A tick within that period counts as dropped only once a replica has
+		// recorded it as missed.
 		isClosedAsMissed := tick.Status == StatusMissed && tick.Token != 0
 		if isClosedAsMissed && drop.Since <= at && at < drop.Until {
 			tick.DroppedBy = truncate(drop.By)

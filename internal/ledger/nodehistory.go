@@ -16,9 +16,10 @@ type nodeHistory struct {
 
 // newNodeHistory indexes a node's record, and determines which period the record covers.
 //
-// That period starts when the node first knew the job. If a job was added at 08:30, it has not
-// missed a tick at 08:00. An earlier record shows that the node knew the job before it stored the
-// present schedule. A restart or pruning moves the start forward.
+// That period starts when the node first stored the job's schedule: a job that was added at 08:30
+// has not missed a tick at 08:00. If the node has an earlier tick record, it knew the job before it
+// stored the present schedule, and the period starts with that tick. A restart or pruning moves the
+// start forward.
 func newNodeHistory(j *script.Job, newest int) nodeHistory {
 	node := nodeHistory{Job: j, dataSince: math.MaxInt64}
 	if j == nil {
@@ -33,8 +34,9 @@ func newNodeHistory(j *script.Job, newest int) nodeHistory {
 		if t.Record.Owner != "" {
 			node.dataSince = min(node.dataSince, t.At-1) // the node knew the job by then
 		}
-		// The reply is full, so the node may have older ticks. Any further ticks in the reply were
-		// selected singly, and do not show that those between them are missing.
+		// The reply has as many recent ticks as the read asked for, so the node may store older
+		// ticks too. Any further ticks in the reply were selected one by one, and the node may
+		// store other ticks between them.
 		if i+1 == newest {
 			node.omittedUpTo = t.At - 1
 		}

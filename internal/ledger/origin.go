@@ -6,18 +6,18 @@ import (
 	"strings"
 )
 
-// An Origin says how a tick had ended before its first rerun. It is the name of the status,
-// followed by the ErrorID. It is empty if it was not stored.
+// An Origin says how a tick had ended before its first rerun. It consists of the name of the
+// status, followed by the ErrorID. An empty Origin means that none was stored.
 //
 // A rerun replaces the tick's result. Suppose that the tick of 08:00 fails during an outage in
-// which other ticks are missed. Without its Origin, the page would count its rerun for the missed
-// ticks.
+// which other ticks are missed, and is then rerun. Without the Origin, the status page would count
+// that rerun as the rerun of a missed tick.
 type Origin string
 
 const originPrefix = ".o"
 
-// ErrorID names the error of a failed tick without showing it, or returns "" for any other tick.
-// Only the first line counts, as in a PrunedSpan.
+// ErrorID returns a hash that identifies the error of a failed tick without showing its text. It
+// returns "" for any other tick. Only the first line of the error counts, as in a PrunedSpan.
 func (t TickStatus) ErrorID() string {
 	if t.Status != StatusFailed {
 		return ""

@@ -8,8 +8,9 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// A read is partial if a node did not answer. What the other nodes lack may then still be true, so
-// an operator's action asks the questions in this file, and does not judge the ticks by itself.
+// A read is partial if a node did not answer. That node may have a tick that the other nodes'
+// replies lack. So an operator's action does not judge the ticks by itself. It calls the functions
+// in this file, which can answer Undecided.
 
 // A Finding answers a question about a job's history.
 type Finding uint8
@@ -74,10 +75,12 @@ func (p *partialRead) mayHide(at time.Time) bool {
 
 func hasTime(times []time.Time, at time.Time) bool { return slices.ContainsFunc(times, at.Equal) }
 
-// FindTick says whether the history has a tick at a time, with a known status.
+// FindTick returns the tick with the given scheduled time. The finding says whether the history has
+// that tick, with a known status.
 //
-// Rerun refuses an unknown tick for good, and an undecided one only until the nodes answer. A tick
-// that is older than the history is unknown, whatever a silent node has.
+// After No, Rerun refuses the tick for good. After Undecided, it refuses the tick only until the
+// nodes answer. An unrecorded tick that is older than the history gets No, whatever a silent node
+// has.
 func (h JobHistory) FindTick(at time.Time) (TickStatus, Finding) {
 	t, _ := h.TickAt(at)
 	// Any requested time without a record appears missed or open, even if it is not in the schedule.
@@ -115,13 +118,15 @@ func (h JobHistory) HasBacklog() Finding {
 	return No
 }
 
-// WasDropped says whether a replica has dropped a tick of before.MayBeWaiting. before is the read
-// that preceded the drop. The result is Undecided while the tick still waits.
+// WasDropped says whether a replica has dropped the catch-up run of the tick with the given
+// scheduled time. The argument before is the history that was read ahead of the drop, and the tick
+// is one of before.MayBeWaiting. The result is Undecided while the tick still waits.
 //
 // A dropped tick is recorded as missed, but a frequent job's records are soon pruned. If the tick
-// has none, before decides. A tick that was known to wait then has been dropped. But suppose that
-// only one node listed it, and too few had data for its time. That node may have been down while
-// the tick was caught up, so DropCatchUp must not return the tick.
+// has no record, the earlier history decides. If that history proves that the tick was waiting, the
+// tick has been dropped. But suppose that only one node listed the tick, and that too few nodes had
+// data for its time. That node may have been down while the tick was caught up. So the result is
+// not Yes, and DropCatchUp does not return the tick as dropped.
 func (h JobHistory) WasDropped(at time.Time, before JobHistory) Finding {
 	t, _ := h.TickAt(at)
 	switch {
@@ -141,8 +146,8 @@ func (h JobHistory) WasDropped(at time.Time, before JobHistory) Finding {
 	return No
 }
 
-// showsWaiting reports whether a tick of MayBeWaiting is known not to have run. Either a majority
-// lists it, or a majority has data for its time and no record.
+// showsWaiting reports whether a tick of MayBeWaiting is known not to have run. That is known if a
+// majority lists the tick as waiting, or if a majority has data for its time and no record of it.
 func (h JobHistory) showsWaiting(at time.Time) bool {
 	return h.partial == nil || hasTime(h.Waiting, at) || hasTime(h.partial.untaken, at)
 }
@@ -150,6 +155,6 @@ func (h JobHistory) showsWaiting(at time.Time) bool {
 // IsRunUndecided reports whether a replica has claimed the tick, and too few nodes show whether its
 // run has ended.
 //
-// After Cancel, the page must not say that such a run has ended. An unknown tick without a replica,
-// such as one that waits for catch-up, shows no run.
+// After Cancel, the status page must not say that such a run has ended. A tick that waits for
+// catch-up can have StatusUnknown too, but it names no replica, and so has no run.
 func (t TickStatus) IsRunUndecided() bool { return t.Status == StatusUnknown && t.Replica != "" }

@@ -11,16 +11,19 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// An Offset says how long after its period a tick is due, because of WithSpread. The zero value is
-// unknown: a manual run has no period, and earlier versions did not always store the offset.
+// An Offset says how long WithSpread delays a tick. The tick's time without that delay is called
+// its period: with an offset of 10 minutes, the period of 08:00 is due at 08:10.
+//
+// The zero value means that the offset is unknown. A manual run has no period, and earlier versions
+// did not always store the offset.
 type Offset struct {
 	Delay time.Duration
 	Known bool
 }
 
-// offsetPrefix returns what precedes the seconds in an owner token. A rerun has its own letter,
-// because v0.5.0 wrote ".s" with another meaning: the offset that the rerunning replica had for the
-// job, which can differ from the tick's.
+// offsetPrefix returns the text that precedes the offset's seconds in an owner token. A rerun uses
+// ".p", because v0.5.0 wrote ".s" into a rerun's token with another meaning. There, ".s" is the
+// offset that the rerunning replica had for the job, which can differ from the tick's offset.
 func offsetPrefix(rerun bool) string {
 	if rerun {
 		return ".p"
@@ -80,12 +83,13 @@ func RecordedOffset(reads []vote.Read) (offset Offset, recorded bool) {
 	return records.Offset, records.claimed
 }
 
-// storedOffset returns the offset of a tick, given what each node stores. A result counts only if
-// no node has the tick record.
+// storedOffset returns the offset of a tick. The function tickOn returns what each node stores for
+// that tick. The offset in a run result counts only if no node has the tick record.
 //
-// Suppose that the period of 08:00 runs at 08:10, and that a deploy changes the offset to 20
-// minutes. A new replica that retries or reports the tick writes its own offset into the result. By
-// that offset, the tick would belong to 07:50, and the period of 08:00 could run again.
+// Suppose that the period of 08:00 runs at 08:10, and that a deploy then changes the offset from 10
+// to 20 minutes. A new replica that retries or reports the tick of 08:10 writes 20 minutes into the
+// result. With that offset, the tick would belong to the period of 07:50, and the period of 08:00
+// could run again.
 func storedOffset(nodes int, tickOn func(node int) script.Tick) Offset {
 	var records, results newestOffset
 	for i := range nodes {

@@ -25,14 +25,19 @@ func (s PrunedSpan) Covers(at time.Time) bool { return !at.Before(s.At) && !at.A
 var statusByKind = map[string]Status{script.StateMiss: StatusMissed,
 	script.OutcomeLost: StatusLost, script.OutcomeFail: StatusFailed}
 
-// prunedSpans returns the spans of the node with the median count, if a majority knows of such
-// ticks. listed is the merged history.
+// prunedSpans returns the job's pruned spans, taken from the node with the median count of ticks.
+// It returns nil unless a majority of the nodes has spans, or is about to have them. The argument
+// listed holds the ticks of the merged history.
 //
 // One node's count is not reliable. A node that was down while ticks were reported as missed counts
-// too few. One that was down during their reruns counts ticks that have since succeeded.
+// too few. A node that was down during their reruns counts ticks that have since succeeded.
 func (m *merger) prunedSpans(listed []TickStatus, drop script.Control) []PrunedSpan {
 	var byNode [][]PrunedSpan
 	for _, n := range m.nodes {
+		// A node without spans stays out of byNode. Suppose that node A has pruned a missed tick,
+		// and that B and C are about to. Their empty lists would be the median, and the tick would
+		// be neither listed nor counted. Nodes without spans would also count towards the majority
+		// below, and could confirm a single node's stale span.
 		if n.Job != nil && len(n.Pruned) > 0 {
 			byNode = append(byNode, n.prunedSpans(listed, drop))
 		}
@@ -53,8 +58,8 @@ func (r Snapshot) spansSince() script.SpansSince {
 	}
 }
 
-// SpansSince returns the time from which Pruned counts each pruned tick with a status. It is zero
-// for a status that has no spans.
+// SpansSince returns the time from which h.Pruned counts every pruned tick that had the given
+// status. Only missed, lost and failed ticks have spans. For any other status, the result is zero.
 func (h JobHistory) SpansSince(status Status) time.Time {
 	switch status {
 	case StatusMissed:
@@ -68,10 +73,11 @@ func (h JobHistory) SpansSince(status Status) time.Time {
 }
 
 // countAboutToPrune counts the nodes that have no spans yet, but store a missed, lost or failed
-// tick that is not in listed.
+// tick that the merged history (the argument listed) no longer has.
 //
 // Nodes do not prune at the same moment. A tick can thus leave the merged history while only one
-// node has counted it. It would then be neither listed nor counted.
+// node has counted it in a span. Unless the other nodes count towards the majority in prunedSpans,
+// the tick would be neither listed nor counted.
 func (m *merger) countAboutToPrune(listed []TickStatus) (nodes int) {
 	isUnlisted := func(t script.Tick) bool {
 		_, counts := statusByKind[cmp.Or(t.Result.Outcome, t.Record.State)]
@@ -93,11 +99,12 @@ func total(spans []PrunedSpan) (ticks int) {
 	return ticks
 }
 
-// prunedSpans returns the node's spans, without the ticks in listed.
+// prunedSpans returns the node's spans. Their counts leave out the ticks that the merged history
+// (the argument listed) still has.
 //
 // Suppose that the node has pruned three missed ticks from 07:00 to 08:00, and that another node
-// still has the last. The history lists that tick, as missed or with the status of its rerun, so
-// the span counts two.
+// still has the tick of 08:00. The history lists that tick, as missed or with the status of its
+// rerun. So the span counts only two ticks.
 //
 // A span of missed ticks is left out if an operator has dropped all of it. A drop of only some of
 // its ticks leaves the count as it is.
@@ -125,8 +132,9 @@ func (n nodeHistory) prunedSpans(listed []TickStatus, drop script.Control) (span
 	return spans
 }
 
-// UnrecordedSpans counts ticks that a claim closes without a record. kind is as in
-// script.PrunedSpan, and owner is the claim's token. The ticks are in ms, oldest first.
+// UnrecordedSpans returns the spans that count the ticks which a claim closes without writing a
+// record. The argument kind becomes the Kind of each span, and owner is the claim's owner token.
+// The ticks are in ms, oldest first.
 func UnrecordedSpans(kind, owner string, ticks []int64) (spans []script.PrunedSpan) {
 	for _, at := range ticks {
 		cause := ""
