@@ -7,22 +7,25 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// This file decides about records that are no majority of the nodes only because some nodes are
-// joining, or have just joined. A replica with the previous list of nodes leaves such records.
+// This file decides about records that fall short of a majority only because some nodes are
+// joining, or have just joined. An old replica, which still has the previous list of nodes, leaves
+// such records. A new replica has the list with the added nodes.
 //
 // Suppose that D joins the nodes A, B and C. An old replica commits the tick of 08:00 on A and B,
 // and runs it. For a new replica, those two records are no majority of four, and never become one.
 //
-// If the old replica crashes during its commit, the tick is reported as lost. If it serves a
-// request with a long run under OverlapAllow, neither a result nor a run lock shows that run. The
-// request's outcome is then unknown.
+// Two limits remain:
+//
+//   - If the old replica crashes during its commit, the tick is reported as lost.
+//   - If the old replica serves a request with a long run under OverlapAllow, neither a result nor
+//     a run lock shows that run. The request's outcome is then unknown.
 
 // StaysUndecided reports whether reading again cannot change a verdict of LateUndecided. That is so
 // if all nodes except the joining ones were read, and a majority has data for the tick.
 //
-// For example, A and B have a record that the tick was skipped, or a report of it as lost. Either
-// would close the tick if it were on a majority. Without this rule, scans would keep reading the
-// tick.
+// Suppose that D is joining A, B and C, and that A and B record the tick as skipped, or as lost. On
+// a majority, those records would close the tick, but two of four nodes never become a majority.
+// Without this rule, scans would keep reading the tick.
 func StaysUndecided(reads []LateRead, joining vote.Set) bool {
 	knowing := 0
 	for i, r := range reads {
@@ -37,8 +40,8 @@ func StaysUndecided(reads []LateRead, joining vote.Set) bool {
 	return knowing >= vote.Majority(len(reads))
 }
 
-// RequestBlocker returns the owner token of a record that keeps DecideRequest from ever finding req
-// free, or "". See [vote.BlockingRecord].
+// RequestBlocker returns the owner token of a record because of which DecideRequest can never
+// return RequestFree for req. It returns "" if there is no such record. See [vote.BlockingRecord].
 func RequestBlocker(
 	req script.Control, reads []vote.Read, joining vote.Set, abandoned func(owner string) bool,
 ) string {
@@ -46,9 +49,10 @@ func RequestBlocker(
 	return owner
 }
 
-// DecideAnswerWhileJoining is like DecideAnswer, but also recognizes a run of an old replica. Its
-// record must be on a majority together with the joining nodes. A new replica's incomplete commit
-// looks the same, so a node must also show that the commit has succeeded:
+// DecideAnswerWhileJoining is like DecideAnswer, but also recognizes a run by a replica that has
+// the previous list of nodes. The nodes with the run's record and the joining nodes must together
+// be a majority. An incomplete commit by a replica with the new list looks the same. So a node must
+// also show, in one of two ways, that the commit has succeeded:
 //
 //   - The run has a result.
 //   - Or its replica holds the run lock, and the claim is older than commitTime. A replica takes
@@ -84,9 +88,10 @@ func DecideAnswerWhileJoining(
 // LackingResults returns the results of finished runs that must be copied to other nodes, by tick
 // in ms.
 //
-// An old replica writes the result of 08:00 only to its own nodes. A new node that has been up
-// since 07:00 lacks it. Once the old nodes have left the list, that node would suggest that the
-// tick was lost; see LacksResult.
+// A replica with the previous list of nodes writes the result of 08:00 only to those nodes. An
+// added node that has been up since 07:00 lacks the result, although it has data for that time.
+// Once the old nodes have left the list, the added node would suggest that the tick was lost; see
+// LacksResult.
 func (r Snapshot) LackingResults() map[int64]script.RunResult {
 	results := make(map[int64]script.RunResult)
 	for _, j := range r.nodes {
@@ -100,9 +105,9 @@ func (r Snapshot) LackingResults() map[int64]script.RunResult {
 	return results
 }
 
-// anyLacks reports whether a node has data for the time of a tick, but no result. A node that has
-// pruned the tick does not count, and neither does one that would refuse the result. Otherwise,
-// each scan would copy the result again.
+// anyLacks reports whether any node has data for the time of the tick t, but has no result for t. A
+// node does not count if it has pruned the tick, or if it has a later claim and would refuse the
+// result. If such nodes counted, each scan would copy the result again.
 func (r Snapshot) anyLacks(t script.Tick) bool {
 	for i, j := range r.nodes {
 		own := r.ticks[i][t.At]

@@ -8,15 +8,16 @@ import (
 // A LateRead is one node's record of an overdue tick.
 type LateRead struct {
 	vote.Read
-	// Forgot means that the node's dataset is newer than the tick. It is false if the node has
-	// since pruned records of that age, which could have included a report of the tick.
+	// Forgot means that the node's dataset is newer than the tick. But Forgot is false if the node
+	// has since pruned records of the tick's age, because a report of the tick may have been among
+	// them.
 	Forgot bool
 	// Ended means that the node has the result of the tick's run.
 	Ended bool
 	// Lost is the owner token of the claim that closed the tick as lost on the node, or "".
 	Lost string
-	// Attempt is the number of the newest retry on the node, or 0. Again is the owner token of the
-	// retry's claim.
+	// Attempt is the number of the newest further attempt on the node, or 0. Again is the owner
+	// token of that attempt's claim.
 	Attempt int
 	Again   string
 }
@@ -35,10 +36,10 @@ const (
 
 // DecideLate decides from the nodes' records what remains to be done about an overdue tick.
 //
-// A replica commits a tick on a majority before reporting it, just as it does before running it.
-// The rule of [vote.DecideTick] thus covers both cases, and a tick is reported at most once.
-// "Missed" is stored as an ordinary tick record. "Lost" is stored next to the record of the replica
-// that had the tick, with these rules:
+// A replica commits a tick on a majority before it reports the tick, just as it does before it runs
+// the tick. The rule of [vote.DecideTick] thus covers reports too, and a tick is reported at most
+// once. "Missed" is stored as an ordinary tick record. "Lost" is stored next to the record of the
+// replica that had the tick. These rules apply:
 //
 //   - Only the replica that ran a tick writes its result, so a result on one node closes the tick.
 //   - Like a tick record, "lost" counts only if one owner can have it on a majority.
@@ -49,9 +50,10 @@ const (
 //   - A tick with a retry or a rerun on any node was not missed (Q12; see request.go).
 //   - A manual run is never missed, even if its commit failed. A catch-up must not start it.
 //
-// LateLost does not prove that the replica is gone. The caller must check the run lock while it
-// holds the claim. abandoned is as for [vote.DecideTick]. The model "late" in integration/model
-// checks all these rules.
+// LateLost does not prove that the tick's replica is gone. The caller must check the run lock while
+// it holds the claim. The function abandoned identifies the claims that this process gave up
+// without starting the tick; see [vote.DecideTick]. The model "late" in integration/model checks
+// all these rules.
 func DecideLate(reads []LateRead, abandoned func(owner string) bool) LateVerdict {
 	quorum := vote.Majority(len(reads))
 	records := make([]vote.Read, len(reads))
@@ -82,8 +84,9 @@ func DecideLate(reads []LateRead, abandoned func(owner string) bool) LateVerdict
 		}
 	}
 	dataLost := len(reads)-restarted < quorum
-	// The tick may have been reported at 08:01, with two nodes. If two nodes restart empty at
-	// 08:30, at most one has that report left. A second report would be a duplicate.
+	// Suppose that the tick was reported as lost at 08:01, with records on two nodes. If two nodes
+	// restart empty at 08:30, at most one node still has that record. So one record closes the tick
+	// here, because a second report would be a duplicate.
 	if dataLost && len(lost) > 0 {
 		return LateClosed
 	}
@@ -91,8 +94,9 @@ func DecideLate(reads []LateRead, abandoned func(owner string) bool) LateVerdict
 		if n >= quorum {
 			return LateClosed
 		}
-		// One node has the report, and a silent node may have it too. Only that node can show
-		// whether the replica has reported the tick, or crashed during its commit.
+		// One node records the tick as lost, and a silent node may have that record too. Only the
+		// silent node can show whether the reporting replica completed its commit, or crashed
+		// before it reported the tick.
 		if confirmed[owner]+silent+noData >= quorum {
 			return LateUndecided
 		}
@@ -100,9 +104,11 @@ func DecideLate(reads []LateRead, abandoned func(owner string) bool) LateVerdict
 	return decideByRecords(records, silent+noData, mayHaveRun, dataLost, abandoned)
 }
 
-// decideByRecords decides about a tick that has no run result. unread is the number of nodes that
-// give no information about the tick. mayHaveRun means that a node has a report as lost, a retry or
-// a request. dataLost means that too few nodes have kept their data since the tick.
+// decideByRecords returns the verdict on a tick that has no run result. Its arguments say:
+//
+//   - unread: how many nodes give no information about the tick.
+//   - mayHaveRun: some node records the tick as lost, or has a retry, a manual run or a rerun.
+//   - dataLost: the nodes that may have kept their data since the tick are no majority.
 func decideByRecords(
 	records []vote.Read, unread int, mayHaveRun, dataLost bool, abandoned func(string) bool,
 ) LateVerdict {
@@ -117,8 +123,9 @@ func decideByRecords(
 		return LateClosed
 	case dataLost:
 		return LateForgotten
-	// One node has the record of a run, and one is silent. The run may have started, and a majority
-	// has no result. So the report need not wait for the silent node.
+	// Suppose that one node has the record of a run, one has no record, and one is silent. The run
+	// may have started, and a majority has no result. So the tick can be reported as lost without
+	// waiting for the silent node.
 	case unread < vote.Majority(len(records)) && allPromiseResult(records, unread, abandoned):
 		return LateLost
 	}
@@ -139,10 +146,10 @@ func promisesResult(records []vote.Read, owner string) bool {
 // with the help of the unread nodes. If one node has the tick as paused and one is silent, the tick
 // may be closed already, and must not be reported as lost.
 //
-// A record that a rerun has replaced does not count. Suppose that the paused tick is rerun at 08:30
-// on two nodes. The replica crashes, and one of the two restarts empty. The third node's old record
-// would leave the tick undecided forever. But a rerun that this process has abandoned replaces
-// nothing, because it never started.
+// A record that a rerun has replaced does not count. Suppose that a paused tick is rerun at 08:30,
+// with records on two nodes. The rerun's replica crashes, and one of the two nodes restarts empty.
+// The third node still has the tick as paused, and that record would leave the tick undecided
+// forever. But a rerun that this process has abandoned replaces nothing, because it never started.
 func allPromiseResult(records []vote.Read, unread int, abandoned func(owner string) bool) bool {
 	var rerun uint64 // the fencing token of the newest rerun
 	for _, r := range records {
@@ -190,7 +197,8 @@ type NextAttempt struct {
 //   - Each attempt is committed on a majority before it starts, so a majority with intact data
 //     knows the number of the last attempt. If our own attempt did not start, its number is reused.
 //
-// abandoned is as for [vote.DecideTick]. The model "late" in integration/model checks these rules.
+// The function abandoned is as for DecideLate. The model "late" in integration/model checks these
+// rules.
 func DecideAttempt(reads []LateRead, abandoned func(owner string) bool) NextAttempt {
 	next, possible := NextAttempt{Number: 2}, 0
 	records := make([]vote.Read, len(reads))

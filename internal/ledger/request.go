@@ -7,15 +7,15 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// This file decides about requests for a manual run or a rerun. A replica claims a request like a
-// tick. The request names the fencing token that it replaces: the one that the history showed, or 0
-// for a manual run.
+// This file decides about an operator's requests for a manual run or a rerun. A replica claims a
+// request as it claims a tick. A request for a rerun names the fencing token of the run that it
+// replaces, as the history showed that run. A request for a manual run names the token 0.
 //
 // A rerun is the only commit that replaces a record which was on a majority. Suppose that the tick
 // of 08:00 ran with records on the nodes A and B. At 08:30 a rerun overwrites the record on A, and
-// its replica crashes. Now no record is on a majority, so the tick looks free, and a catch-up would
-// run it again. The rules Q1 to Q18 prevent that. integration/model/request/config.go states them,
-// and that model checks them.
+// the rerun's replica crashes. Now no record is on a majority, so the tick looks free, and a
+// catch-up would run it again. The rules Q1 to Q18 prevent that. They are stated in
+// integration/model/request/config.go, and the model in that package checks them.
 //
 // Three rare cases remain:
 //
@@ -43,8 +43,9 @@ type RequestDecision struct {
 	Nodes   vote.Set // for RequestFree: the only nodes that may receive the commit
 }
 
-// DecideRequest decides from the replies to a claim of req's tick whether this replica may serve
-// req. abandoned is as for [vote.DecideTick].
+// DecideRequest decides whether this replica may serve the request req. The argument reads has the
+// nodes' replies to a claim of the request's tick. The function abandoned identifies the claims
+// that this process gave up without starting the tick; see [vote.DecideTick].
 func DecideRequest(
 	req script.Control, reads []vote.Read, abandoned func(owner string) bool,
 ) RequestDecision {
@@ -60,11 +61,17 @@ func DecideRequest(
 	}
 	var nodes vote.Set
 	for i, r := range newer {
-		// Q6: the commit must not overwrite the last copy of the record of a run that happened.
+		// Q6: the commit must not overwrite the last copy of the record of a run that happened. But
+		// a record that cannot have been on a majority must not block the request. Suppose that a
+		// replica commits the request on node A only, and dies, while B and C keep their data. That
+		// run never started. If its record blocked the request, no replica would serve it.
 		if isRequest(r.Owner) && !abandoned(r.Owner) && mayHaveMajority(r.Owner, req.At, reads) {
 			return RequestDecision{}
 		}
-		// Q3: a node with a slow clock could take the commit, restart, and still pass Q2.
+		// Q3: a node gets the commit only once its clock has reached the time of the request. A
+		// node with a slow clock could otherwise take the commit and restart empty, and its restart
+		// would seem to precede the request. It would count as read (Q2), although it has lost the
+		// record.
 		if r.Granted && r.Time >= req.Made() {
 			nodes |= 1 << i
 		}
@@ -75,12 +82,13 @@ func DecideRequest(
 	return RequestDecision{Verdict: RequestFree, Nodes: nodes}
 }
 
-// readsForRequest turns the nodes' records of a tick into their records of a request.
+// readsForRequest returns a copy of reads that shows whether the request was served, and not
+// whether the tick was taken.
 //
-// Suppose that the rerun is requested at 08:30. The record of the run that it replaces is no
-// obstacle, so it is left out. A node that restarted at 08:10 has lost only such records, and
-// counts as read. A node that restarted at 08:31, or has pruned the tick, may have lost the record
-// of a replica that served this request.
+// Suppose that a rerun is requested at 08:30. The record of the run that the rerun replaces is no
+// obstacle, so that record is left out. A node that restarted at 08:10 has lost only records from
+// before the request, and counts as read. A node that restarted at 08:31, or has pruned the tick,
+// does not count as read. It may have lost the record of a replica that served this request.
 func readsForRequest(req script.Control, reads []vote.Read) []vote.Read {
 	reads = slices.Clone(reads)
 	for i := range reads {
@@ -97,8 +105,8 @@ func readsForRequest(req script.Control, reads []vote.Read) []vote.Read {
 // keepsTick reports whether a node has not pruned the tick scheduled at the given time, in ms.
 func keepsTick(r vote.Read, at int64) bool { return r.PrunedUpTo < at || r.Owner != "" }
 
-// isSuperseded reports whether any node records a rerun that replaces a later run than req does.
-// That rerun may have overwritten the record of req's own run.
+// isSuperseded reports whether any node records a rerun whose replaced token is larger than
+// req.Replaces. If req was served, that rerun may have overwritten the record of req's run.
 func isSuperseded(req script.Control, reads []vote.Read) bool {
 	return slices.ContainsFunc(reads, func(r vote.Read) bool {
 		_, replaces := parseRerun(r.Owner)
@@ -172,8 +180,8 @@ func DecideAnswer(req script.Control, jobs []*script.Job) Answer {
 
 func noneIsOurs(string) bool { return false }
 
-// readsOf returns each node's record of the tick scheduled at the given time, in ms. Every node
-// that answered counts as granted. Knows is not set.
+// readsOf returns each node's record of the tick scheduled at the given time, in ms. It sets
+// Granted for every node that answered, and leaves Knows false.
 func readsOf(jobs []*script.Job, at int64) []vote.Read {
 	reads := make([]vote.Read, len(jobs))
 	for i, j := range jobs {
@@ -204,15 +212,16 @@ func DecideFirstRun(
 	return vote.DecideTick(reads, abandoned)
 }
 
-// rerunCutoffs returns the cutoff of each tick that has a rerun record on some node, or nil if
-// there is none. The cutoff is the smallest fencing token that counts for the tick.
+// rerunCutoffs returns a cutoff for each tick that has a rerun record on some node, or nil if no
+// tick has one. The cutoff is a fencing token: the tick's results with smaller tokens are ignored.
 //
 // A rerun's commit deletes the earlier result only on the nodes that it reaches. Suppose that the
-// tick fails at 08:00, and that one node misses its rerun at 08:30. One result is proof, so the
-// tick would read as failed while its rerun is running. The cutoff is therefore the token of 08:30.
+// tick fails at 08:00, and that one node misses the rerun at 08:30. A result on one node counts as
+// proof, so the tick would read as failed while the rerun is running. The cutoff is therefore the
+// rerun's token, from 08:30.
 //
-// If the rerun cannot have been on a majority, it never started. The cutoff is then the token of
-// 08:00, which the rerun was to replace.
+// If the rerun's record cannot have been on a majority, the rerun never started. The cutoff is then
+// the token of the run of 08:00, which the rerun was to replace.
 func rerunCutoffs(jobs []*script.Job) (cutoffs map[int64]uint64) {
 	for _, j := range jobs {
 		for _, t := range ticksOf(j) {
@@ -250,8 +259,9 @@ func hideReplaced(jobs []*script.Job, cutoffs map[int64]uint64) []*script.Job {
 			switch cutoff := cutoffs[t.At]; {
 			case t.Result.Fencing < cutoff:
 				job.Ticks[k].Result = script.RunResult{}
-			// A report as lost keeps the node's last attempt in place of the error; see commit.lua.
-			// If the node missed the rerun, that attempt belongs to the first run.
+			// A result "lost" stores the node's last attempt in its Err field; see commit.lua. If
+			// the node missed the rerun, that attempt belongs to the first run, and must be hidden
+			// too.
 			case t.Result.Outcome == script.OutcomeLost && t.LastAttempt().Fencing < cutoff: // Q18
 				job.Ticks[k].Result.Err = ""
 			}

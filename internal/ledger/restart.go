@@ -12,9 +12,9 @@ import (
 // This file judges a tick from before a restart of most nodes, for which DecideLate returns
 // LateForgotten. In its examples, two of three nodes restart at 09:00.
 //
-// The records no longer prove what happened to the tick of 08:00. If a power cut at 08:00 has
-// prevented its run, it must be reported. But if it ran, and the third node was merely offline
-// then, a report would be false.
+// After such a restart, the records no longer prove what happened to the tick of 08:00. If a power
+// cut at 08:00 has prevented the run, the tick must be reported. But perhaps the tick ran on the
+// two nodes, and the third node was merely offline at 08:00. A report would then be false.
 
 // LacksResult reports whether the result of the tick scheduled at the given time, in ms, is missing
 // although a node should have it. That requires all of the following:
@@ -24,8 +24,8 @@ import (
 //   - No node has a tick record that promises no result.
 //   - Later ticks do not show that the tick was handled.
 //
-// After a restart this is no proof, because the restored data may be old. It is still a reason to
-// report the tick.
+// After a restart, a missing result proves nothing, because the restored data may be old. It is
+// still a reason to report the tick.
 func (r Snapshot) LacksResult(at int64, description string) (lacks bool) {
 	for i, j := range r.nodes {
 		t, has := r.ticks[i][at]
@@ -39,8 +39,9 @@ func (r Snapshot) LacksResult(at int64, description string) (lacks bool) {
 	return lacks && !r.wasHandled(at)
 }
 
-// shouldHaveResult reports whether a node's data goes back to before a tick, in ms. A node without
-// the time of its restart may have been emptied just now, so only its schedule can show that.
+// shouldHaveResult reports whether a node's data goes back to before the given scheduled time, in
+// ms. If the node has no time of its last restart (j.Since is 0), it may have been emptied just
+// now. Only the age of its stored schedule can then show that its data is old enough.
 func shouldHaveResult(j *script.Job, description string, at int64) bool {
 	hadSchedule := scheduleSince(j, description) < at
 	hasOlderData := j != nil && j.Since > 0 && restoredSince(j) < at
@@ -50,16 +51,17 @@ func shouldHaveResult(j *script.Job, description string, at int64) bool {
 // handledWithin is how long running replicas take at most to close an overdue tick.
 const handledWithin = 2 * time.Minute
 
-// wasHandled reports whether replicas committed other ticks well after the given tick, and before a
-// majority of the nodes restarted. If they ran the tick of 08:10, they have also run or reported
-// that of 08:00. A node without it was merely offline.
+// wasHandled reports whether the given tick was probably run or reported. The evidence is another
+// tick that replicas committed: it must be scheduled more than handledWithin later, and before a
+// majority of the nodes restarted. If replicas ran the tick of 08:10, they have also run or
+// reported the tick of 08:00. A node that lacks the tick of 08:00 was then merely offline.
 //
-// But a handled tick was on a majority. So if a majority has loaded its data and lacks the tick, no
-// replica handled it.
+// But a handled tick had records on a majority. So if a majority has data from before the tick,
+// including data loaded from disk, and still lacks the tick, no replica handled it.
 //
-// This is an estimate, and can be wrong both ways for a replica that starts after the restart. It
-// can leave a frequent job's tick unreported. And it can report a rare job's tick as lost, although
-// that tick ran or was reported before.
+// This is an estimate, and can be wrong both ways for a replica that starts after the restart. A
+// frequent job's tick can stay unreported. A rare job's tick can be reported as lost, although it
+// ran or was reported before.
 func (r Snapshot) wasHandled(at int64) bool {
 	restart := r.restartTime()
 	later := false
@@ -79,25 +81,26 @@ func (r Snapshot) wasHandled(at int64) bool {
 	return later && lacking < vote.Majority(len(r.nodes))
 }
 
-// showsActiveReplica reports whether a tick shows that a replica could handle earlier ticks at its
-// scheduled time. A tick of 08:10 does not show that in these cases:
+// showsActiveReplica reports whether the tick t shows that, at its scheduled time, a replica was
+// able to handle earlier ticks. A tick of 08:10 is no such evidence in these cases:
 //
-//   - It was skipped. The run of 08:00 may have blocked it, and lasted until the restart.
-//   - It was reported as lost, or rerun. Either may have happened after the restart. A node can
-//     have only the record of a rerun, or only its result.
+//   - It was skipped. The run of 08:00 may have blocked it, and lasted until the nodes restarted.
+//   - It was reported as lost, or rerun. Either may have happened after the restart. A node may
+//     have just a rerun's record or just its result, so both are checked.
 func showsActiveReplica(t script.Tick) bool {
 	skipped := t.Record.State == script.StateSkip || t.Result.Outcome == script.OutcomeSkip
 	rerun := IsRerun(t.Result.Owner) || IsRerun(t.Record.Owner)
 	return !skipped && t.Result.Outcome != script.OutcomeLost && !rerun
 }
 
-// HasStaleRecord reports whether a node shows the given tick as unfinished, although its run was
-// over well before a majority of the nodes restarted. That node has merely missed the result or the
-// report.
+// HasStaleRecord reports whether a node shows the given tick as unfinished, although the tick's run
+// was over well before a majority of the nodes restarted. That node has merely missed the result or
+// the report.
 //
-// Two later runs prove that, such as those of 08:10 and 08:20. The first held the run lock, so the
-// run of 08:00 was over. The second started more than handledWithin after the first had ended, so
-// the replicas had time to handle the tick. Skipped ticks and runs after the restart prove neither.
+// The proof is two later runs, such as the runs of 08:10 and 08:20. The run of 08:10 held the run
+// lock, so the run of 08:00 was over by then. The run of 08:20 started more than handledWithin
+// after the run of 08:10 had ended, so the replicas had time to handle the tick of 08:00. Skipped
+// ticks and runs after the restart do not count as such runs.
 func (r Snapshot) HasStaleRecord(at int64) bool {
 	isOpen := func(ticks map[int64]script.Tick) bool { return ticks[at].IsOpen() }
 	if !slices.ContainsFunc(r.ticks, isOpen) {
@@ -116,7 +119,7 @@ func (r Snapshot) HasStaleRecord(at int64) bool {
 }
 
 // RestartedSince reports whether so many nodes have restarted since the given time, in ms, that the
-// others are no majority. It ignores TrustRestored.
+// other nodes are no majority. A restart counts even if TrustRestored is set.
 func (r Snapshot) RestartedSince(at int64) bool {
 	others := 0
 	for _, j := range r.nodes {

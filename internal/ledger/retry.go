@@ -2,16 +2,17 @@ package ledger
 
 import "time"
 
-// maxRetryAge is how long a run without a run lock counts as retrying after its retry was due.
-// Nothing shows whether its replica is alive. With a retry at 03:01, it has "no result" from 04:01.
+// maxRetryAge is how long a run without a run lock still reads as retrying after its retry was due.
+// There is a limit because nothing shows whether the run's replica is alive. If the retry was due
+// at 03:01, the run reads as "no result" from 04:01 on.
 const maxRetryAge = time.Hour
 
-// fillRetry adds the last failed call to the status of a run that may be in progress: one that
-// holds the run lock, or one under OverlapAllow that has no result. Only the run's replica writes
-// such a call, so one node is enough.
+// fillRetry adds the last failure of the job's function to the status of a run that may be in
+// progress. Such a run holds the run lock, or runs under OverlapAllow and has no result yet. Only
+// the run's replica stores the failure, so an entry on one node is proof.
 //
-// The call must have the run's token. A node that missed a rerun can still have a failed call of
-// the first run, which would make the rerun read as retrying.
+// The entry must have the run's fencing token. A node that missed a rerun can still have a failure
+// of the first run, which would make the rerun read as retrying.
 func (m *merger) fillRetry(tick *TickStatus) {
 	if tick.Status != StatusRunning && (tick.Status != StatusTaken || !tick.Began.IsZero()) {
 		return

@@ -8,8 +8,9 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// lockedTicks maps each replica that holds a job's run lock on some node to the tick whose run
-// holds the lock, in ms. The value is 0 if no tick does. A nil entry is a node that did not answer.
+// lockedTicks returns a map with each replica that holds the job's run lock on some node. The value
+// is the scheduled time, in ms, of the tick whose run holds the lock, or 0 if there is no such
+// tick. A nil entry in jobs is a node that did not answer.
 func lockedTicks(jobs []*script.Job) map[string]int64 {
 	locks := make(map[string]uint64)
 	for _, j := range jobs {
@@ -31,13 +32,14 @@ type unfinishedClaim struct {
 	beforeLock bool
 }
 
-// lockedTick picks the claim for which the run lock was taken. A replica can have several claims:
-// its run of 07:00 was lost in a crash, that of 08:00 is running, and the tick of 09:00 is
-// committed just before it is skipped.
+// lockedTick returns the scheduled time of the claim for which a replica took the run lock, or 0. A
+// replica can have several unfinished claims. For example, its run of 07:00 was lost in a crash,
+// its run of 08:00 is in progress, and it has just committed the tick of 09:00, which it will skip.
 //
 // Fencing tokens encode the time, and a replica takes the run lock right after its claim. The lock
-// therefore belongs to the last claim that precedes it, that of 08:00. If no claim does, a fast
-// clock has inflated the claims' tokens, and the lock belongs to the first claim.
+// therefore belongs to the last claim that precedes the lock, here the claim of 08:00. If no claim
+// precedes the lock, a fast clock has inflated the claims' tokens, and the lock belongs to the
+// first claim.
 func lockedTick(claims []unfinishedClaim) int64 {
 	var before, after unfinishedClaim
 	for _, c := range claims {
@@ -55,12 +57,13 @@ func (c unfinishedClaim) compare(other unfinishedClaim) int {
 	return cmp.Or(cmp.Compare(c.token, other.token), cmp.Compare(c.at, other.at))
 }
 
-// unfinishedClaims returns the replica's claims that may hold the run lock with the given fencing
-// token. A result or a closing state on any node rules a claim out.
+// unfinishedClaims returns the replica's claims that may hold the run lock. The argument lock is
+// the fencing token of the run lock. A claim is ruled out in two cases:
 //
-// So does a later run that held the run lock and has finished, on any replica. If the run of 08:00
-// has ended, the claim of 07:00 cannot still have the lock. A skipped tick or a run under
-// OverlapAllow never had the lock, and shows nothing.
+//   - Any node has a result for the tick, or records it as skipped, missed or paused.
+//   - A later run, on any replica, held the run lock and has finished. If the run of 08:00 has
+//     ended, the claim of 07:00 cannot still have the lock. A skipped tick or a run under
+//     OverlapAllow never had the lock, so it rules out no claim.
 func unfinishedClaims(jobs []*script.Job, replica string, lock uint64) (claims []unfinishedClaim) {
 	open, closed := make(map[int64]uint64), make(map[int64]uint64) // fencing tokens, by tick
 	var lastEnded uint64
