@@ -16,9 +16,10 @@ import (
 // this description, or the zero time. Earlier ticks were not missed, because no replica had the
 // schedule.
 //
-// Suppose that all nodes store the schedule at 07:00, and that two restart empty at 08:30. They get
-// it again at 08:31, which would hide the tick of 08:00. So such a node counts with the earliest
-// time of any node, unless it now has another schedule.
+// Suppose that all nodes store the schedule at 07:00, and that two nodes restart empty at 08:30.
+// Those two store the schedule again at 08:31. The result would then be 08:31, and a missed tick of
+// 08:00 would go unnoticed. So for a node that restarted empty, ScheduleSince uses the earliest
+// time that any node has, unless the restarted node now has another schedule.
 func (r Snapshot) ScheduleSince(description string) time.Time {
 	first := int64(math.MaxInt64)
 	for _, j := range r.nodes {
@@ -42,12 +43,15 @@ func (r Snapshot) HasSchedule() bool {
 }
 
 // WasScheduled reports whether the job had a tick at the given time, in ms, that may still need to
-// run. A replica that starts at 08:00:05 asks this about the tick of 08:00. The tick must not run
-// if the job or its schedule is new in this deploy. So a replica must have had this schedule before
-// that time. The tick must also have no result, and no later tick may have been committed.
+// run. A replica that starts at 08:00:05 asks this about the tick of 08:00, which must not run if
+// the job or its schedule is new in this deploy. All of the following must hold:
 //
-// Replicas of the first release store no schedule, so an earlier run of theirs counts instead. But
-// if a later release has run the job too, only the stored schedule counts.
+//   - A replica had the schedule with this description before the tick was due.
+//   - The tick has no result.
+//   - No later tick has been committed.
+//
+// Replicas of the library's first release store no schedule. So an earlier run by such a replica
+// counts in place of the stored schedule, unless a later release has run the job too.
 func WasScheduled(jobs []*script.Job, description string, at int64) bool {
 	r := Snapshot{nodes: jobs}
 	var ticks []script.Tick
@@ -92,9 +96,9 @@ func survivedRestart(j *script.Job) bool {
 // restoredSince returns how far back a node's data goes, in ms, including what it has loaded after
 // restarts.
 //
-// Suppose that a node restarts from its file at 08:30. If it has a schedule that was stored at
-// 07:00, it has loaded the job's ticks since then too. For a job that the node never knew, only
-// KeptSince says how far back the file goes.
+// Suppose that a node restarts at 08:30, and loads its data from disk. If it has a schedule that
+// was stored at 07:00, it has also loaded the job's ticks since 07:00. If the node never knew the
+// job, only j.KeptSince says how far back the loaded data goes.
 func restoredSince(j *script.Job) int64 {
 	since := j.Since.Milliseconds()
 	if survivedRestart(j) { // the schedule shares a hash with the ticks
@@ -119,12 +123,14 @@ func (r Snapshot) IsNewSince(at time.Time) bool {
 	})
 }
 
-// FirstVoteTime returns when a majority of the nodes started voting, if the job is as new as the
-// nodes. Otherwise it returns the zero time.
+// FirstVoteTime returns the time at which a majority of the nodes started voting, if the job is as
+// new as the nodes. Otherwise it returns the zero time. A new node votes only after a quarantine,
+// which lasts maxTTL.
 //
-// Suppose that new nodes get a job at 08:00:01, and vote from 08:00:10. The job has not missed the
-// ticks in between. Nodes that have restarted look the same, but then those ticks must be reported.
-// An older schedule or tick shows a restart, and so does a run that began well before 08:00:10.
+// Suppose that new nodes store a job at 08:00:01, and vote from 08:00:10 on. The ticks in between
+// do not count as missed. Nodes that have restarted look like new nodes, but after a restart those
+// ticks must be reported. So the result is zero if there is a sign of a restart: an older schedule,
+// an older tick, or a run that began well before 08:00:10.
 func (r Snapshot) FirstVoteTime(maxTTL time.Duration) time.Time {
 	votes := timeOf(r.majority(func(j *script.Job) int64 { return (j.Since + maxTTL).Milliseconds() }))
 	if !r.IsNewSince(votes.Add(-2 * maxTTL)) {
@@ -140,9 +146,10 @@ func (r Snapshot) FirstVoteTime(maxTTL time.Duration) time.Time {
 	return votes
 }
 
-// mergeConflicts returns the newest conflict of schedules, if a majority of the nodes has one in
-// force. A single node may have stale data or a wrong clock. The sides are sorted by schedule,
-// because the nodes store them in the order of the last write.
+// mergeConflicts returns the newest record that live replicas have different schedules for the job.
+// It returns the zero value unless a majority of the nodes has such a record in force, because a
+// single node may have stale data or a wrong clock. It sorts the two sides by schedule, because the
+// nodes store them in the order of the last write.
 func mergeConflicts(jobs []*script.Job) (newest script.ScheduleConflict) {
 	nodes := 0
 	for _, j := range jobs {

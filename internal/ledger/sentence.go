@@ -27,7 +27,7 @@ func (t TickStatus) String() string {
 	return string(t.Word()) + t.details()
 }
 
-// WhyPassed returns a clause that says why a tick with Passed is no longer owed.
+// WhyPassed returns a clause that says why the tick is no longer owed. t.Passed must be true.
 func (t TickStatus) WhyPassed() string {
 	if t.Removed {
 		return "an edit of the job has removed it"

@@ -68,8 +68,9 @@ func prunedUpTo(j *script.Job) int64 {
 	return max(j.PrunedUpTo, j.Ticks[MaxTicks-1].At-1)
 }
 
-// majority returns the smallest value that valueOf does not exceed on a majority of the nodes. It
-// returns MaxInt64 if no majority answered.
+// majority returns the smallest limit such that valueOf is at most that limit on a majority of the
+// nodes. For three nodes with the values 1, 5 and 9, it returns 5. It returns MaxInt64 if no
+// majority answered.
 func (r Snapshot) majority(valueOf func(*script.Job) int64) int64 {
 	all := make([]int64, len(r.nodes))
 	for i, j := range r.nodes {
@@ -123,8 +124,9 @@ func (r Snapshot) Tick(at int64, granted vote.Set) []LateRead {
 	return reads
 }
 
-// Unfinished returns the ticks up to the given time whose runs may have started and have no result
-// on some node, oldest first. Nodes keep such ticks when they prune others of the same age.
+// Unfinished returns the ticks whose runs may have started, and for which some node has no result.
+// It returns only ticks that are scheduled no later than the time until, oldest first. Nodes keep
+// such ticks when they prune other ticks of the same age.
 func (r Snapshot) Unfinished(until time.Time) (all []time.Time) {
 	seen := make(map[int64]bool)
 	for _, j := range r.nodes {
@@ -142,12 +144,13 @@ func (r Snapshot) Unfinished(until time.Time) (all []time.Time) {
 	return all
 }
 
-// mayBeOpenOnMajority reports whether a majority has, or may have had, a record without a result of
-// the tick at a time, in ms.
+// mayBeOpenOnMajority reports whether a majority of the nodes has, or may have had, the tick's
+// record without a result. The argument at is the tick's scheduled time, in ms.
 //
 // Suppose that a manual run is committed on two nodes, and that one of them is then silent or
-// restarts empty. That node must count, or no replica would report the run if it crashes. But if
-// most nodes have restarted, the one record is no evidence: its node may have missed the result.
+// restarts empty. That node must count as having the record. Otherwise no replica would report the
+// run if the run's replica crashes. But if most nodes have restarted, the one remaining record is
+// no evidence, because its node may merely have missed the result.
 func (r Snapshot) mayBeOpenOnMajority(at int64) bool {
 	open := 0
 	restarted := 0
@@ -164,17 +167,19 @@ func (r Snapshot) mayBeOpenOnMajority(at int64) bool {
 	return open >= majority || mayHaveBeenOpen
 }
 
-// RunLockHolder reports whether the job's run lock may be held, and by which replica. replica is an
-// identity, or "" if the holder is unknown. A node whose dataset is younger than maxTTL may have
-// lost the lock's key, and counts as not read.
+// RunLockHolder reports whether the job's run lock may be held, and by which replica. The result
+// replica is an identity, or "" if the holder is unknown. A node whose dataset is younger than
+// maxTTL may have lost the lock's key, and counts as not read.
 //
-// There are two rules for who holds a run lock:
+// This package has two rules for who holds a run lock:
 //
-//   - To act or to wait, a replica needs a key that a majority may have, as here. Suppose that a
-//     deploy ends a run at 03:01:00, and the release misses one of three nodes. That key lasts
-//     until 03:01:10, but any replica can take the lock at once.
-//   - To display a run, the history needs the key on only one node. Suppose that a live run has its
-//     lock on two of three nodes, and one of them is emptied. The run must still show as running.
+//   - RunLockHolder decides whether a replica acts or waits, and counts a key only if a majority
+//     may have it. Suppose that a deploy ends a run at 03:01:00, and the release misses one of
+//     three nodes. That node keeps the key until 03:01:10, but any replica can take the lock at
+//     once.
+//   - The history only displays a run, and counts a key on a single node. Suppose that a live run
+//     has its lock on two of three nodes, and one of them is emptied. The run must still show as
+//     running.
 func (r Snapshot) RunLockHolder(maxTTL time.Duration) (replica string, busy bool) {
 	holders, unread := make(map[string]int), 0
 	for _, j := range r.nodes {
@@ -214,9 +219,9 @@ func (r Snapshot) RunLockTTL(replica string) (ttl time.Duration) {
 // HasRecord reports whether any node shows that the replica committed or retried the tick scheduled
 // at the given time, in ms. A run that a rerun has replaced does not count.
 //
-// Suppose that replica A ran the tick, and that its rerun on B has crashed. A node that missed the
-// rerun still names A. A's run lock for a later tick would then seem to be the rerun's, and delay
-// the report.
+// Suppose that replica A ran the tick, and that replica B has crashed during the tick's rerun. A
+// node that missed the rerun still names A. If that record counted, a run lock that A holds for a
+// later tick would seem to belong to the rerun. That would delay the report of the rerun as lost.
 func (r Snapshot) HasRecord(at int64, replica string) bool {
 	return slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool {
 		owner := cmp.Or(ticks[at].LastAttempt().Owner, ticks[at].Record.Owner)
@@ -226,10 +231,11 @@ func (r Snapshot) HasRecord(at int64, replica string) bool {
 }
 
 // HasRunAfter reports whether another tick was claimed after the last attempt of the given tick,
-// and has finished. If so, that attempt no longer holds the run lock, even if its replica does.
+// and has finished its run. If so, that attempt no longer holds the run lock, even if the lock has
+// the identity of the attempt's replica.
 //
 // Suppose that a replica crashes during the run of 08:00, and restarts with the same identity. Once
-// it has finished the run of 08:10, a lock with its name cannot be that of 08:00.
+// the run of 08:10 has finished, a lock with that identity cannot belong to the run of 08:00.
 func (r Snapshot) HasRunAfter(at int64) bool { return len(r.runsAfter(at)) > 0 }
 
 // runsAfter returns the runs that HasRunAfter checks for, once for each node that has them.
@@ -251,18 +257,19 @@ func (r Snapshot) runsAfter(at int64) (runs []script.RunResult) {
 	return runs
 }
 
-// mayOverlap reports whether the tick at a time, in ms, may have run without the run lock. If a
-// deploy adds OverlapAllow, a new replica can finish the tick of 08:10 while that of 08:00 still
-// runs. The earlier run must not be reported as lost then.
+// mayOverlap reports whether the tick with the given scheduled time, in ms, may have run without
+// the run lock. If a deploy adds OverlapAllow, a new replica can finish the tick of 08:10 while the
+// run of 08:00 continues. The end of the later run must not cause the run of 08:00 to be reported
+// as lost.
 func (r Snapshot) mayOverlap(at int64) bool {
 	return slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool {
 		return ticks[at].Record.State == script.StateRun
 	})
 }
 
-// NewestFailed reports whether the newest tick on any node has failed, or was missed or lost. A
-// finished job then retires later. Paused ticks do not count, so a pause from 08:30 does not hide a
-// failure of 08:00.
+// NewestFailed reports whether, on any node, the newest tick has failed, or was missed or lost. If
+// so, a job that has no further ticks stays longer, so that an operator sees the alert. Paused
+// ticks do not count, so a pause from 08:30 does not hide a failure of 08:00.
 func (r Snapshot) NewestFailed() bool {
 	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
 		ticks := ticksOf(j)
@@ -297,8 +304,8 @@ func (r Snapshot) HasNewerReplica(started int64) bool {
 // time, in ms, and has no result yet.
 //
 // Suppose that the nodes have lost the record of 08:00, and that a replica holds the run lock. If
-// it has also started the tick of 08:10, the lock is for that run. Another replica's tick says
-// nothing about the lock.
+// the same replica has started the tick of 08:10, the lock belongs to the run of 08:10. A tick that
+// another replica has started says nothing about the lock.
 func (r Snapshot) RunsLaterTick(at int64, replica string) bool {
 	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
 		return slices.ContainsFunc(ticksOf(j), func(t script.Tick) bool {

@@ -97,10 +97,10 @@ func (t *TickStatus) setOwner(owner string) {
 	t.Origin = originOf(owner)
 }
 
-// IsTick reports whether a record or a report shows that the job had a tick at a requested time.
+// IsTick reports whether a record or a report shows that the job really had a tick at t.At.
 //
-// A caller can ask about any time. For an hourly job, 08:17 reads as missed, although nothing was
-// due.
+// A caller can ask for the status of any time. For an hourly job, 08:17 then reads as missed,
+// although nothing was due. IsTick is false for such a time.
 func (t TickStatus) IsTick() bool {
 	isRecorded := t.Token != 0 || t.Status == StatusLost // a report as lost needs no tick record
 	isReported := (t.Owed || t.Status == StatusGivenUp) && !t.IfDue
@@ -113,8 +113,9 @@ func (t TickStatus) IsUntried() bool { return t.Owed && t.Replica == "" }
 // IsInterrupted reports whether a run of the tick has begun, and the tick is open again.
 func (t TickStatus) IsInterrupted() bool { return t.Status == StatusOpen && t.Replica != "" }
 
-// ErrInterrupted begins the stored error of a run that was stopped while its work was still wanted.
-// Its text is part of the stored format, which has no other mark for such a run.
+// ErrInterrupted is the error of a run that was stopped while its work was still wanted. The stored
+// error of such a run begins with this text. The text is part of the stored format, because nothing
+// else marks such a run.
 var ErrInterrupted = errors.New("the run was interrupted")
 
 // WasCutShort reports whether the tick has failed or is lost because its run was interrupted, as by

@@ -10,8 +10,12 @@ import (
 )
 
 // UnlockedSuffix precedes ClaimSuffix in the owner token of a claim whose run takes no run lock,
-// but stores a result. The record's state cannot promise that result: earlier versions would find
-// no run lock, and report the run as lost at once.
+// but stores a result.
+//
+// A run that takes the run lock promises a result through the state of its tick record (see
+// script.PromisesResult). A run without the lock must not use such a state, because earlier
+// versions expect a run lock with that state. They would find no lock, and report the run as lost
+// at once.
 const UnlockedSuffix = ".u"
 
 // An UnlockedRun is a run that holds no run lock.

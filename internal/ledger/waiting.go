@@ -9,8 +9,9 @@ import (
 )
 
 // A tick has no record while it waits for its catch-up run or for the previous run, because any
-// record would make it taken. The replicas store a list of such ticks instead. The list shows only
-// that those times were scheduled, and why they wait. The records decide whether a tick may run.
+// record would mark the tick as taken. Instead, the replicas store a list of waiting ticks on the
+// nodes. The list shows only that those times were scheduled, and why the ticks wait. The records
+// decide whether a tick may run.
 
 // Waiting returns the ticks that a majority lists as waiting for a catch-up run, and has not
 // pruned, oldest first. A replica may have handled some of them since.
@@ -30,8 +31,8 @@ func (r Snapshot) WaitingForRun() []time.Time {
 
 func waitingForRunOf(j *script.Job) []int64 { return j.WaitingForRun }
 
-// listed returns the ticks that the needed number of nodes lists. It omits pruned ticks, which may
-// have run without leaving a record.
+// listed returns the ticks that at least the needed number of nodes have in the list that listOf
+// selects, oldest first. It omits pruned ticks, which may have run without leaving a record.
 func (r Snapshot) listed(listOf func(*script.Job) []int64, needed int) (ticks []time.Time) {
 	nodes, pruned := make(map[int64]int), r.majority(prunedUpTo)
 	for _, j := range r.nodes {
@@ -57,11 +58,11 @@ func (r Snapshot) ListsWaiting() bool {
 }
 
 // stillWaiting returns the listed ticks that no replica has taken or reported as lost. A tick stays
-// in the stored list for a while after that.
+// in the stored list for a while after it was taken or reported.
 //
-// It omits ticks whose records the nodes may have left out of their replies. If a read of the
-// newest ticks ends at 08:30, the tick of 08:00 may have run, unless the read has also asked for
-// that time.
+// stillWaiting also omits ticks whose records the nodes may have left out of their replies. If a
+// read of the newest ticks goes back only to 08:30, it cannot show whether the tick of 08:00 has
+// run. That tick is omitted, unless the read has also asked for 08:00.
 func (m *merger) stillWaiting(listed []time.Time) []time.Time {
 	return slices.DeleteFunc(listed, func(at time.Time) bool {
 		ms, covering := at.UnixMilli(), 0
@@ -75,11 +76,12 @@ func (m *merger) stillWaiting(listed []time.Time) []time.Time {
 	})
 }
 
-// mayHaveStarted reports whether a node has a record of the tick, and the nodes that were not read
-// could make that a majority.
+// mayHaveStarted reports whether a node has a record of the tick, and that node would be a majority
+// together with the nodes that were not read.
 //
-// A queued tick stays in the stored list for a while after it has started. If one of its two nodes
-// is then silent, the history would show a running tick as queued.
+// A queued tick stays in the stored list for a while after it has started. Suppose that its record
+// is on two nodes, and that one of them is silent. Without this check, the history would show the
+// running tick as queued.
 func (m *merger) mayHaveStarted(tick TickStatus) bool {
 	return tick.Status == StatusUnknown && slices.ContainsFunc(m.nodes, func(n nodeHistory) bool {
 		return n.ticks[tick.At.UnixMilli()].Record.Owner != ""
