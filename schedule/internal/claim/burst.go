@@ -10,10 +10,11 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// When many jobs are due at the same time, each replica claims a few at once, in its own random
-// order. It claims more at once while the replicas do not collide. If all replicas claimed all
-// jobs at once, or in the same order, votes would split and the nodes could not answer in time. In
-// a test without these limits, three replicas ran only 30 of 5,000 jobs.
+// When many jobs are due at the same time, each replica claims only a few at once, in its own
+// random order. A replica raises that number as long as its claims do not collide with those of
+// other replicas. If all replicas claimed all jobs at once, or in the same order, votes would split
+// and the nodes could not answer in time. In a test without these limits, three replicas ran only
+// 30 of 5,000 jobs.
 
 // The initial and the maximum number of concurrent claims.
 const (
@@ -28,8 +29,8 @@ type Window struct {
 }
 
 // NewWindow returns the limit on concurrent claims that all Claimers of a Scheduler or Locker
-// share. The limit stops growing long before claims time out. A longer queue at the nodes would
-// make a frequent job miss its tick.
+// share. The limit stops growing when requests begin to queue at the nodes, long before they time
+// out. Otherwise that queue could grow until a frequent job missed its tick.
 func NewWindow(nodeTimeout time.Duration) *Window {
 	slack := min(nodeTimeout, redlock.DefaultMinorityWait) / 8
 	return &Window{Window: window.New(initialClaims, maxClaims, slack)}
@@ -43,9 +44,9 @@ func (r result) feedback() window.Result {
 	case r.grant != nil, errors.Is(r.err, ErrTickTaken):
 		return window.Succeeded
 	case r.final, r.wait > 0, r.cutOff:
-		// The try says nothing about the load. For example, a try with 150 ms left times out on
-		// nodes that need 300 ms. If that halved the Window, the next ticks would queue for no
-		// reason.
+		// Such a try says nothing about the load on the nodes. For example, a try is cut off if its
+		// tick has 150 ms left and the nodes need 300 ms. If that timeout halved the Window, the
+		// next ticks would queue for no reason.
 		return window.Neutral
 	case errors.As(r.err, &round) && quorum.FailedBySilence(round.Errs, round.Nodes):
 		return window.TimedOut
@@ -63,9 +64,9 @@ var arrivals atomic.Uint64
 // Thousands of ticks mean thousands of runnable goroutines. The nodes' replies would wait behind
 // those goroutines until the nodes counted as failed.
 //
-// awaitBurst yields the processor while more than initialClaims ticks arrive per yield, for at
-// most a quarter of the time until the deadline. A single tick does not wait. yield is
-// runtime.Gosched, except in tests.
+// awaitBurst yields the processor repeatedly, as long as more than initialClaims ticks arrive
+// during each yield. It waits for at most a quarter of the time until the deadline. A single tick
+// does not wait. The argument yield is runtime.Gosched, except in tests.
 func awaitBurst(deadline time.Time, yield func()) {
 	end := time.Now().Add(min(time.Until(deadline)/4, maxBurstWait))
 	for last := arrivals.Load(); time.Now().Before(end); {

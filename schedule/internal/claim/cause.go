@@ -12,8 +12,8 @@ import (
 // Causes remembers why this replica last failed to start ticks of a job. A cause only explains a
 // missed tick, so it does not matter if concurrent calls lose a note.
 //
-// A report has a cause only if the reporting replica has tried to start the tick. Causes never
-// stores the source's error, which may hold secrets.
+// The report of a missed tick names a cause only if the reporting replica has itself tried to start
+// the tick. Causes never stores the error of a job's Source, because that error may hold secrets.
 type Causes struct {
 	latest        atomic.Pointer[causeNote]
 	quorumFailure atomic.Pointer[QuorumFailure]
@@ -42,8 +42,8 @@ func (c *Causes) Note(at time.Time, cause ledger.Cause) {
 	c.latest.Store(&causeNote{CauseSpan: span})
 }
 
-// NoteQuorumFailure remembers which nodes did not vote, if err says that too few did. The status
-// page shows them beside the missed tick.
+// NoteQuorumFailure remembers which nodes did not vote, if err says that too few nodes voted. The
+// status page shows the remembered nodes beside the missed tick.
 func (c *Causes) NoteQuorumFailure(at time.Time, err error) {
 	if !lacksMajority(err) {
 		return

@@ -1,8 +1,8 @@
 // Package claim decides which replica runs a tick.
 //
 // Every replica has one [Claimer] per job, and calls [Claimer.Claim] when a tick is due, unless
-// [Claimer.AwaitTurn] has found it taken. At most one of those calls returns a [Grant]. The others
-// return an error that says why the replica must not run the tick.
+// [Claimer.AwaitTurn] has found the tick taken. At most one replica's call returns a [Grant]. The
+// other calls return an error that says why the replica must not run the tick.
 //
 // # Protocol
 //
@@ -19,8 +19,10 @@
 // There are two locks because a claim is short and a run is long. The claim lock orders commits,
 // and the run lock keeps runs apart. The run lock comes after the commit, so that a replica that
 // dies before its commit leaves no run lock behind. The tick record outlives both locks.
-// That sequence is commitThenLock. The only other one is lockThenCommit, for requests and for ticks
-// that may wait for a run: steps 3 and 4 change places, so that a run that waits has no record.
+//
+// The method commitThenLock takes steps 3 and 4 in this order. Manual runs, reruns, owed ticks, and
+// ticks that may wait for a run use lockThenCommit instead. That method swaps the two steps, so
+// that a tick has no record while it waits for the run lock.
 //
 // A try that fails is repeated from step 1 while the tick has time left. unfinished.go explains
 // what happens if a commit gets no answer, and timing.go has all waits and their reasons.
