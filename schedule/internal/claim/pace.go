@@ -9,8 +9,9 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// paceMemory is how long a slow round outweighs faster answers. If a claim takes 700 ms at 03:00:00
-// and the nodes then recover, claim locks last longer until about 03:01:00.
+// paceMemory is how long faster rounds cannot replace a slow round in a pace. Suppose that a round
+// takes 700 ms at 03:00:00, and that the nodes then recover. Claim locks keep their longer TTL
+// until about 03:01:00.
 const paceMemory = time.Minute
 
 // A pace remembers how long one round of a claim took. The zero value is ready to use.
@@ -41,9 +42,11 @@ func (p *pace) replace(took time.Duration) {
 
 // round returns how long the next round may take.
 //
-// Suppose that a round of an hourly job takes 700 ms at 03:00. If the nodes are still that slow at
-// 04:00, the round still counts, or each tick would waste its first claim. If the nodes have
-// recovered, their present round trip counts, or a dead replica would block the job for too long.
+// After paceMemory, the result is at most the nodes' present round-trip time. Suppose that a round
+// of an hourly job takes 700 ms at 03:00. If the nodes are still that slow at 04:00, the result is
+// still 700 ms. Otherwise the first claim lock of each tick would expire too soon. If the nodes
+// have recovered, the result is their present round-trip time. Otherwise a replica that died with
+// the claim lock would block the job for too long.
 func (p *pace) round(engine *quorum.Engine) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,15 +68,18 @@ func (c *Claimer) acquire(ctx context.Context, request quorum.Claim) quorum.Outc
 	out := c.Access.Engine.Acquire(ctx, request)
 	took := time.Since(sentAt)
 	round := took - out.Waited
-	// A failed raise of the fencing token counts too. If a round takes 1.2 s, a claim lock of 1 s
-	// expires before the raise arrives. Every further try would fail in the same way.
+	// A claim also counts as decided if a majority voted, but the second round, which raises the
+	// fencing token, failed. Suppose that a round takes 1.2 s. A claim lock of 1 s then expires
+	// before the second round arrives. Unless that slow round lengthens the TTL, every further try
+	// fails in the same way.
 	decided := out.Verdict == vote.Won || out.Verdict == vote.Held || out.RaiseFailed
 	if decided || out.Verdict == vote.Split {
 		c.Window.latest.replace(round)
 	}
 	if decided {
-		// took includes a wait for nodes beyond the majority. Only a claim's first round has such a
-		// wait, so a TTL of twice that time is enough.
+		// Unlike round, took includes any wait for nodes beyond the majority. Only a claim's first
+		// round has such a wait, so a TTL of 2*took is enough. The TTL is roundsPerTTL times the
+		// recorded value, hence the division.
 		c.pace.record(max(round, 2*took/roundsPerTTL))
 	}
 	return out

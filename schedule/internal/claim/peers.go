@@ -49,8 +49,9 @@ func (p *peers) ahead(r ranking, self string) bool {
 
 // recordWinner adds the winner of a tick.
 //
-// Suppose that B ranks first for 03:00, but A wins. B has not used its head start, and may have
-// stopped. So B is dropped, and delays no further tick.
+// recordWinner also drops the peer that ranked first, if that peer did not win. Suppose that
+// replica B ranks first for 03:00, but A wins. B has not used its head start, and may have stopped.
+// If B stayed in the list, further ticks would wait for B in vain.
 func (p *peers) recordWinner(r ranking, winner string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -10,9 +10,10 @@ import (
 
 // A place is a time that orders a job's ticks in the queue for slots. The earliest is served first.
 //
-// A tick's place is normally its scheduled time. But if a job got no slot at 01:05 and 02:05, its
-// tick of 03:05 has the place 01:05. Under overload, the jobs therefore take turns. Otherwise the
-// jobs with the largest spread would always come last, and miss every tick.
+// A tick's place is normally its scheduled time. But if an hourly job got no slot at 01:05 and
+// 02:05, its tick of 03:05 has the place 01:05. Under overload, the jobs therefore take turns.
+// Otherwise the jobs with the largest offsets from WithSpread would always come last, and miss
+// every tick.
 //
 // All replicas see the same ticks taken, so their queues have about the same order.
 type place struct {
@@ -31,8 +32,8 @@ func (p *place) enter(at time.Time) time.Time {
 	return p.since
 }
 
-// needsHistory reports whether the caller should read the job's missed ticks from the nodes. It is
-// true only at the first call, and not after ResetPlace.
+// needsHistory reports whether the caller should read the job's missed ticks from the nodes. Only
+// the first call returns true, and only if ResetPlace has not been called before.
 func (p *place) needsHistory() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -49,11 +50,12 @@ func (c *Claimer) ResetPlace() {
 	c.place.complete = true
 }
 
-// firstMissed returns the first of the ticks that were missed in a row just before t, or else t's
-// time. It reads the nodes, so that a job's place survives a deploy or an edit.
+// firstMissed returns the time of the oldest tick in the unbroken series of missed ticks just
+// before t. If there is no such series, it returns t.At. It reads the history from the nodes, so
+// that a job's place survives a deploy or an edit.
 //
-// If 01:05 and 02:05 were missed, the result for 03:05 is 01:05. A manual run at 02:30 does not
-// change that, because the job's ticks have still had no turn.
+// If an hourly job missed 01:05 and 02:05, the result for 03:05 is 01:05. A manual run at 02:30
+// does not end the series, because the job's scheduled ticks have still had no turn.
 func (c *Claimer) firstMissed(ctx context.Context, t Tick) time.Time {
 	// The place is only a hint, so errors do not matter.
 	history, _, _ := c.Access.Engine.Jobs().ReadTicks(ctx, c.Job, minHistory)

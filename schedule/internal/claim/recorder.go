@@ -9,8 +9,9 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
-// A Recorder writes a job's history to the nodes: its schedule and, through a Grant, the results
-// of its runs. With a history of 0 it writes only the schedule.
+// A Recorder writes a job's history to the nodes: the job's schedule and, through a Grant, the
+// results of the job's runs. If NewRecorder gets a history of 0, the Recorder writes only the
+// schedule.
 type Recorder struct {
 	engine  *quorum.Engine
 	job     string
@@ -23,13 +24,15 @@ const (
 	DefaultHistory = 20
 	// minHistory is the number of ticks that the nodes always keep, because claims need them.
 	minHistory = 8
-	// minRetention is how long the nodes keep a tick, as far as ledger.MaxTicks allows. A missed
-	// tick can be detected only until the nodes drop the ticks that follow it.
+	// minRetention is how long the nodes keep a tick at least, unless that would take more than
+	// ledger.MaxTicks ticks. A scan needs this time to find a missed tick, because the miss cannot
+	// be detected once the nodes have pruned the ticks that follow it.
 	minRetention = 20 * time.Second
 )
 
-// NewRecorder returns a Recorder that keeps at least history ticks. A job with a short interval
-// keeps more; pass an interval of 0 if it is unknown. description is the description of the job's
+// NewRecorder returns a Recorder for a job. The argument history is the minimum number of ticks
+// that the nodes keep. If the job's interval is short, the nodes keep more; see minRetention. Pass
+// an interval of 0 if the interval is unknown. The argument description describes the job's
 // schedule.
 func NewRecorder(
 	engine *quorum.Engine, job, description string, history int, interval, grace time.Duration,
@@ -59,8 +62,8 @@ func (r *Recorder) Description() string { return r.stored.Description }
 // History returns how many ticks the nodes keep.
 func (r *Recorder) History() int { return r.stored.Keep }
 
-// Announce sends the job's schedule to the nodes. It does not block. It sets the job and the
-// schedule in w.
+// Announce sends the job's schedule to the nodes. It does not block. It overwrites the fields Job,
+// Schedule and Unlisted of w.
 func (r *Recorder) Announce(w quorum.Announcement) (sent <-chan struct{}) {
 	w.Job = r.job
 	w.Schedule = r.stored
@@ -68,9 +71,9 @@ func (r *Recorder) Announce(w quorum.Announcement) (sent <-chan struct{}) {
 	return r.engine.Jobs().Announce(w)
 }
 
-// CopyResults copies run results to the nodes that lack them, but only while a node is joining. It
-// does not block. A replica with the previous list of nodes stores its results only on the old
-// nodes.
+// CopyResults sends each run result that some node lacks to all nodes. It does so only while a node
+// is joining, because a replica with the previous list of nodes stores its results only on the old
+// nodes. CopyResults does not block.
 func (r *Recorder) CopyResults(read ledger.Snapshot) {
 	if !r.KeepsResults() || r.engine.Joining() == 0 {
 		return
