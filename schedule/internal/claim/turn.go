@@ -7,8 +7,9 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/roster"
 )
 
-// ErrTurnCanceled means that a replica stopped, or lost the job, while the tick was left to others.
-// It has not tried to run the tick, so there is nothing to report.
+// ErrTurnCanceled means that this replica stopped, or no longer has the job, while other replicas
+// had their turn for the tick. This replica has not tried to run the tick, so it has nothing to
+// report.
 var ErrTurnCanceled = errors.New("schedule: stopped while other replicas had their turn")
 
 // AwaitTurn blocks while other replicas have the first right to a tick that is due, or until ctx
@@ -31,8 +32,9 @@ func (c *Claimer) AwaitTurn(ctx context.Context, t Tick) error {
 
 // sightingError returns an error that matches ErrTickTaken if seen shows that the tick is taken.
 //
-// The record of this replica's abandoned commit does not count. A tick with such a record may be
-// waiting for a slot again, and no other replica can start it.
+// The record of this replica's abandoned commit does not count. After such a commit, the tick may
+// be waiting for a slot again, and this replica may be the only one that can start the tick. If
+// this replica gave up because of its own record, the tick would not run on time.
 func (c *Claimer) sightingError(t Tick, seen roster.Sighting) error {
 	if seen.Owner == "" || c.IsAbandoned(seen.Owner) {
 		return nil
