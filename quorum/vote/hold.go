@@ -20,11 +20,12 @@ const (
 	HoldGone                       // on a majority the key is missing or belongs to another client
 )
 
-// DecideHold decides from the replies to an extend whether the lock is still held. Only nodes that
-// still had our key count in its favor.
+// DecideHold decides whether a lock is still held, from the replies to a renewal. Only nodes that
+// still had our key count toward HoldKept.
 //
-// Say that most nodes lose the key at 03:00:00, and a rival holds the lock from 03:00:01 to
-// 03:00:02. At 03:00:03 the key could be set again, but the lock was not held all along.
+// A node without the key does not count, even though the key could be set there again. Say that
+// most nodes lose the key at 03:00:00, and a rival holds the lock from 03:00:01 to 03:00:02. At
+// 03:00:03 those nodes are free again, but this client has not held the lock all along.
 func DecideHold(t Tally, quorum int) HoldVerdict {
 	switch {
 	case t.Ours >= quorum:

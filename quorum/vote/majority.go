@@ -4,8 +4,8 @@ import (
 	"math/bits"
 )
 
-// Majority returns the size of a majority of n nodes, n/2 + 1. Any two majorities share a node. n
-// is the number of configured nodes, not the number of reachable ones.
+// Majority returns the size of a majority of n nodes, n/2 + 1. Any two majorities share a node. The
+// argument n must count all configured nodes, and not only the reachable nodes.
 func Majority(n int) int { return n/2 + 1 }
 
 // A Set is a set of nodes by index.

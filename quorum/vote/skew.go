@@ -2,10 +2,10 @@ package vote
 
 import "time"
 
-// SlewRate returns how fast a clock may be corrected without counting as stepped. One clock may
-// speed up while another slows down, so each gets about half of the drift factor. The default
-// factor of 0.16 suits chrony, which corrects by up to 1 s in 12 s. A factor of 0.001 would cover
-// the 500 ppm of adjtime.
+// SlewRate returns how fast a clock may be corrected without counting as stepped, for the given
+// drift factor. One clock may speed up while another slows down, so the rate of each clock is about
+// half of the factor. The default factor of 0.16 suits chrony, which corrects by up to 1 s in 12 s.
+// A factor of 0.001 would cover the 500 ppm of adjtime.
 func SlewRate(factor float64) float64 { return factor / (2 - factor) }
 
 // maxStep is the largest clock step that is ever ignored.
@@ -28,15 +28,17 @@ type Sighting struct {
 }
 
 // Next adds a sample. It returns the new estimate, and how far the node's clock has stepped since
-// the previous sample. The step is 0 if round-trip times, slewing at the given rate and a step of
-// at most limit explain the change. After a step the estimate starts over.
+// the previous sample. A change of the offset is no step as far as round-trip times explain it, or
+// slewing at the given rate. Next also ignores a step that is no larger than the argument limit.
+// After a step the estimate starts over.
 func (s Skew) Next(
 	sample Sighting, limit time.Duration, rate float64,
 ) (now Skew, step time.Duration) {
 	now = Skew{Known: true, At: sample.Received, Own: sample.Own,
 		low: sample.Node - sample.Received, high: sample.Node - sample.Sent}
 	// Two batches can be in flight at once, and the earlier reply can be added last. The time since
-	// the previous sample is then negative, which would narrow the range and could look like a step.
+	// the previous sample is then negative. The allowance for slewing would be negative too, and
+	// would narrow the range, so the sample could look like a step. Start a new estimate instead.
 	if !s.Known || sample.Received < s.At {
 		return now, 0
 	}
@@ -67,8 +69,9 @@ func StepLimit(ttl time.Duration, factor float64) time.Duration {
 	return min(Drift(ttl, factor), maxStep)
 }
 
-// Together counts the steps that are similar to step in size and direction, including step itself.
-// A zero in steps stands for a node without a step.
+// Together counts the elements of steps that are similar in size and direction to the argument
+// step. An element that equals step counts too. A zero in steps stands for a node whose clock has
+// not stepped, and never counts.
 func Together(steps []time.Duration, step, limit time.Duration) (n int) {
 	for _, other := range steps {
 		if other != 0 && (other-step).Abs() <= max(2*limit, step.Abs()/10) {

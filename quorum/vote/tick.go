@@ -3,8 +3,8 @@ package vote
 // A Read is one node's record of a tick.
 type Read struct {
 	Answered bool
-	// Granted means that this claim holds the claim lock on the node, so no other commit can
-	// arrive.
+	// Granted means that this claim holds the claim lock on the node, so the node accepts no commit
+	// of another claim.
 	Granted bool
 	// Knows means that the node's dataset is older than the tick, and that the node has not pruned
 	// or evicted records of that age.
@@ -46,9 +46,10 @@ const (
 //   - If B refused this claim, the rival's commit can still arrive there.
 //   - If B and C were both read, the rival has only one node of three, and the tick is free.
 //
-// Records of different owners never add up. Records for which abandoned returns true are ignored:
-// this process wrote them and knows that it did not start the tick. Otherwise a commit whose
-// replies were lost would keep even its own replica from trying again.
+// Records of different owners never add up. A record is ignored if the function abandoned returns
+// true for its owner token. That means that this process wrote the record, and knows that it did
+// not start the tick. Without this exception, a replica could not try again after the replies to
+// its own commit were lost.
 func DecideTick(
 	reads []Read, abandoned func(owner string) bool,
 ) (verdict TickVerdict, owner, state string) {

@@ -14,8 +14,8 @@ const tokenPrefix = "ql1:"
 // bid needs its own token. If two bids shared one, a late release of the first could delete
 // a vote that the second has counted.
 //
-// The random bits are never buffered. Two processes restored from the same memory snapshot would
-// otherwise produce the same tokens.
+// NewToken reads the random bits anew for each token. With a buffer of random bits, two processes
+// that were restored from the same memory snapshot would produce the same tokens.
 func NewToken(identity string) string {
 	var random [16]byte
 	rand.Read(random[:]) // never fails: crypto/rand crashes the process instead
@@ -41,8 +41,8 @@ func Identity(token string) string {
 }
 
 // winsTie reports whether token a beats token b when both hold the same number of nodes. It
-// compares the random parts first. Comparing whole tokens would let one client win every tie by its
-// name.
+// compares the random parts first. A token begins with the client's identity, so comparing whole
+// tokens would let the same client win every tie.
 func winsTie(a, b string) bool {
 	ra, rb := randomPart(a), randomPart(b)
 	if ra != rb {

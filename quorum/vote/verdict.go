@@ -67,7 +67,8 @@ func Decide(votes []Vote) Verdict {
 		return Undecided
 	case pending > 0 && len(votes)-failed-pending < quorum:
 		// Of five nodes, say that one grants the lock, one refuses it, and two fail. No client can
-		// win. But the last reply still decides between Split and NoQuorum, which differ to the caller.
+		// win. But the last reply still decides between Split and NoQuorum, and the caller treats
+		// these verdicts differently.
 		return Undecided
 	}
 	return Split
@@ -109,8 +110,8 @@ const (
 // votes thus agree on one leader. Contenders that see different votes may both believe that they
 // lead, so each must call Stand again after every reply.
 //
-// The standing is Unclear while pending replies could change it. Failed nodes count for no
-// contender, so ask them once more before acting on Trails.
+// The standing is Unclear while pending replies could change it. A failed node counts for no
+// contender, so the caller should ask the failed nodes once more before it acts on Trails.
 func Stand(votes []Vote, token string) Standing {
 	var granted, pending int
 	for i := range votes {
@@ -137,8 +138,8 @@ func Stand(votes []Vote, token string) Standing {
 	return Trails
 }
 
-// isAhead reports whether a contender that holds the given number of nodes beats the other
-// contender. other is "" if no node has named a rival.
+// isAhead reports whether the contender with the given nodes and token beats a rival. The argument
+// other is the rival's owner token, or "" if no node has named a rival.
 func isAhead(nodes int, token string, otherNodes int, other string) bool {
 	if nodes != otherNodes {
 		return nodes > otherNodes
@@ -146,8 +147,10 @@ func isAhead(nodes int, token string, otherNodes int, other string) bool {
 	return other == "" || winsTie(token, other)
 }
 
-// UntilFree returns the minimum time until a majority of the nodes is free. rivals holds the
-// remaining TTLs of the other clients' keys; a negative TTL means that the key never expires.
+// UntilFree returns the minimum time until a majority of the nodes is free. The argument rivals
+// holds the remaining TTLs of the other clients' keys; a negative TTL means that the key never
+// expires. UntilFree may modify that slice. The arguments free and silent count the nodes that are
+// free now, and the nodes that did not answer.
 //
 // Nodes that did not answer count as already free. Say that a key has 5 s left on node A, and an
 // hour on node B, whose clock was set back. Node C is silent. A waiting client should try again in
