@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// An agenda holds the jobs that may be due for a scan before the next review of all jobs. So the
-// cost of a pass does not grow with the number of idle jobs. The zero value is empty.
+// An agenda holds the jobs that may be due for a scan before Scanner.Run next reviews all jobs. The
+// passes between two reviews check only the agenda, so their cost does not grow with the number of
+// idle jobs. The zero value is empty.
 type agenda struct {
 	mu   sync.Mutex       // guards jobs
 	jobs map[*memory]bool // by memory, because a Job that was replaced may still request a scan
@@ -42,8 +43,8 @@ func (a *agenda) until(at time.Time) (jobs []*Job) {
 	return jobs
 }
 
-// mayBeDue reports whether the job may need a scan by the given time. A new Job always may, because
-// only its first pass sets the time of its first scan.
+// mayBeDue reports whether the job may need a scan by the given time. That is true of every new Job
+// that is to be scanned, because the time of its first scan is unknown until its first pass.
 func (j *Job) mayBeDue(at time.Time) bool {
 	if j.AnnounceOnly {
 		return false
@@ -57,7 +58,7 @@ func (s *Scanner) Add(j *Job) {
 	s.agenda.add(j.memory)
 }
 
-// fillAgenda puts the jobs on their Scanner's agenda that may be due by the given time.
+// fillAgenda puts each job that may be due by the given time on its Scanner's agenda.
 func fillAgenda(jobs []*Job, until time.Time) {
 	for _, j := range jobs {
 		if j.mayBeDue(until) {
@@ -66,15 +67,17 @@ func fillAgenda(jobs []*Job, until time.Time) {
 	}
 }
 
-// scanInNextPass requests a scan without bringing that pass forward.
+// scanInNextPass requests a scan in the next pass. It does not make that pass start earlier.
 func (j *Job) scanInNextPass() {
 	j.scanSoon.Store(true)
 	j.joinAgenda()
 }
 
-// joinAgenda puts the job on the agenda, unless Add has not been called for it. A Scheduler lists a
-// new job just before it calls Add. A review in between would put a memory without a current Job on
-// the agenda, and the next pass would panic. A Locker never calls Add, because Pass has no agenda.
+// joinAgenda puts the job on the agenda, but only after Scanner.Add has been called for it.
+//
+// A Scheduler lists a new job just before it calls Add, so a review of all jobs can find the job
+// first. The job's memory has no current Job yet. If that memory were on the agenda, the next pass
+// would panic. A Locker never calls Add, because Scanner.Pass uses no agenda.
 func (j *Job) joinAgenda() {
 	if j.current.Load() != nil {
 		j.Scanner.agenda.add(j.memory)

@@ -13,22 +13,25 @@ import (
 )
 
 // The nodes store the schedule of each job, and since when they have had it. A replica that starts
-// checks for missed ticks from that time on. So the stored schedule must follow the replicas that
-// remain after a deploy or a rollback, and must come back after a node has lost its data.
+// checks for missed ticks from that time on. So after a deploy or a rollback, the stored schedule
+// must be that of the remaining replicas. It must also be stored again after a node has lost its
+// data.
 //
-// The watchers of a job therefore refresh it about twice a minute. A refresh writes only where the
-// schedule differs. While replicas disagree, the stored schedule alternates and its time restarts,
-// so it never covers a time at which no replica had that schedule.
+// The watchers of a job therefore refresh its stored schedule about twice a minute. A refresh
+// writes only to the nodes that lack this schedule. While replicas disagree, they keep replacing
+// each other's schedule, and each replacement resets the stored time. So a stored schedule never
+// covers a time at which no replica had it.
 //
-// A refresh does not always write, because that would grow the append-only file of an idle service.
-// Remove leaves the stored schedule, because one replica cannot know that the others remove the job
-// too. If replicas disagree and then all stop within a minute, that outage can go unreported.
+// If every refresh wrote, the append-only file of an idle service would grow. Remove leaves the
+// stored schedule, because one replica cannot know that the others remove the job too. If replicas
+// disagree and then all stop within a minute, that outage can go unreported.
 
 const (
 	// minRefreshInterval is the shortest time between two refreshes. The longest is twice that.
 	minRefreshInterval = 20 * time.Second
 	// minRenewInterval and maxRenewInterval bound the time between two full announcements, which
-	// keep an idle job from expiring. Including one refresh interval, it stays within 90 minutes.
+	// keep the keys of an idle job from expiring. A full announcement also waits for the time of
+	// the next refresh. Even so, two of them are at most 90 minutes apart.
 	minRenewInterval = 30 * time.Minute
 	maxRenewInterval = 88 * time.Minute
 	// Jobs are announced in batches with a pause in between, so that a tick that becomes due does
@@ -79,9 +82,9 @@ func (a *Announcer) AnnounceIfDue(ctx context.Context, jobs func() []*Job) {
 // AnnounceNow announces jobs that the nodes may not know yet. It blocks like announceAll.
 func AnnounceNow(ctx context.Context, jobs []*Job) { announceAll(ctx, jobs, writeAlways) }
 
-// announceAll announces all jobs, a batch at a time. It waits until the nodes have
-// handled each batch, or claims would time out behind the batches on a slow node. It stops early if
-// ctx ends.
+// announceAll announces all jobs in batches. After each batch, it waits until the nodes have
+// handled that batch. Otherwise the batches would queue up on a slow node, and claims would time
+// out behind them. It stops early if ctx ends.
 func announceAll(ctx context.Context, jobs []*Job, mode announceMode) {
 	for batch := range slices.Chunk(jobs, announceBatchSize) {
 		var last <-chan struct{}
@@ -107,8 +110,9 @@ func (j *Job) Announce() { j.announce(writeAlways) }
 // nothing.
 func (j *Job) announce(mode announceMode) (sent <-chan struct{}) {
 	refresh := mode == writeIfChanged
-	// A round of refreshes can still list a row that was deleted at 00:40, after another replica has
-	// announced its return at 00:45. So only a full announcement says that a row has stopped.
+	// Only a full announcement says that a row has stopped, because a refresh can be out of date.
+	// Suppose that a row is deleted at 00:40, and that another replica announces its return at
+	// 00:45. This replica's round of refreshes may still list the deleted row after that.
 	stopped := !refresh && j.isStoppedRow()
 	switch {
 	case j.Host.Removed() && !stopped, j.isFinishedRow():
@@ -121,8 +125,10 @@ func (j *Job) announce(mode announceMode) (sent <-chan struct{}) {
 	if j.Row != nil {
 		w.Announcer.CountsAfter = j.Row.Since.UnixMilli() - 1
 		w.Announcer.Stopped = stopped
-		// A row may have been deleted while no replica was up to announce that. The nodes then learn
-		// of the absence here, so that the new schedule inherits no tick from the gap.
+		// A row may have been deleted and restored while no replica was up to announce the
+		// deletion. Absent gives the nodes the last time at which this replica saw the table
+		// without the row. The new schedule then inherits no tick from the time when the row was
+		// absent.
 		if !j.Row.Edited {
 			w.Announcer.Absent = j.Row.Unseen.UnixMilli()
 		}
@@ -134,8 +140,9 @@ func (j *Job) announce(mode announceMode) (sent <-chan struct{}) {
 }
 
 // isStoppedRow reports whether the job's row is deleted or invalid, and has not returned on this
-// replica. Suppose that the row returns at 00:45, while its stop is still queued. If the stop were
-// sent, an edit at 01:10 would not inherit the missed tick of 01:00.
+// replica. Suppose that the row returns at 00:45, while the announcement that it has stopped is
+// still queued. If that announcement were sent, an edit at 01:10 would not inherit the missed tick
+// of 01:00.
 func (j *Job) isStoppedRow() bool {
 	return j.Row != nil && j.Row.Stopped.Load() && j.current.Load() == j
 }

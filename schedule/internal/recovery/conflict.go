@@ -17,8 +17,8 @@ import (
 // so in their replies to every announcement of the job. Noticing a conflict thus costs no message.
 
 const (
-	// conflictMemory is how long a job counts as in conflict after the nodes last said so. It covers
-	// two refreshes.
+	// conflictMemory is how long a job counts as in conflict after the nodes last replied with a
+	// conflict. It is longer than two refresh intervals.
 	conflictMemory = 100 * time.Second
 	// conflictLogInterval is the time between two warnings, because a conflict can last for days.
 	conflictLogInterval = 10 * time.Minute
@@ -65,8 +65,9 @@ type conflictLog struct {
 	warned                 bool // a warning was logged, and its end was not
 }
 
-// check logs the conflicts of jobs, or their end, if a line is due. It reads the details from the
-// nodes, which blocks for at most NodeTimeout for each logged job.
+// check logs a warning for jobs that are in conflict, at most once in conflictLogInterval. It also
+// logs when the last conflict has ended. It reads the details from the nodes, which blocks for at
+// most NodeTimeout for each logged job.
 func (l *conflictLog) check(ctx context.Context, jobs []*Job) {
 	now := time.Now()
 	if now.Before(l.nextCheck) {

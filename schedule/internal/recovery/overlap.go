@@ -15,8 +15,8 @@ import (
 // lost once it must have ended: after Cancel, or after the longest time that its timeout allows.
 // With a timeout of 20 minutes, a run of 01:00 without a result is overdue shortly after 01:20.
 
-// closeOverdueRuns closes such runs as lost, and reports them. It returns when the next run will be
-// overdue, or the zero time.
+// closeOverdueRuns closes the overdue runs under OverlapAllow as lost, and reports them. It returns
+// when to check again, or the zero time if no run will become overdue.
 func (j *Job) closeOverdueRuns(ctx context.Context, r ledger.Snapshot, now time.Time) time.Time {
 	overdue, next := j.overdueRuns(r, now)
 	if len(overdue) == 0 || j.Host.Removed() {
@@ -44,8 +44,8 @@ func (j *Job) closeOverdueRuns(ctx context.Context, r ledger.Snapshot, now time.
 	return next
 }
 
-// overdueRuns returns the runs without a lock that must have stored a result by now, oldest first,
-// and the time at which that will next be true of another run.
+// overdueRuns returns the runs that hold no run lock and should have stored a result by now, oldest
+// first. next is when the next such run becomes overdue, or the zero time.
 func (j *Job) overdueRuns(r ledger.Snapshot, now time.Time) (overdue []pastTick, next time.Time) {
 	cancel := r.Cancel()
 	for _, run := range r.UnlockedRuns() {

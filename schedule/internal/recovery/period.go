@@ -8,19 +8,19 @@ import (
 )
 
 // WithSpread delays each tick by an offset. The tick's period is its time without that offset. A
-// period must run only once, even if the offset changes. In the examples here, a job gets an offset
-// of 29 s. A scan finds no run of 01:00:29, and must check whether the period has run at 01:00.
-// claim.lua makes the same check for on-time claims.
+// period must run only once, even if the offset changes. In the examples here, an hourly job gets
+// an offset of 29 s. A scan finds no run of 01:00:29, and must check whether the period has run at
+// 01:00. claim.lua makes the same check for on-time claims.
 //
 // There are two limits:
 //
-//   - A period can run twice if its first run has left the history. It also can if the answering
-//     nodes have lost both its record and the old offset.
+//   - A period can run twice if its first run has left the history, or if the answering nodes have
+//     lost both the record of that run and the old offset.
 //   - If the nodes restart at 01:00:10 and have no run of 01:00, the period is reported as lost.
 
-// periodRecords returns the verdict on a tick's period, given the verdict own on the tick itself.
-// It returns LateClosed if the period was handled with another offset, and LateUndecided or
-// LateForgotten if that is possible. Otherwise it returns own.
+// periodRecords returns the verdict on the period of t. The argument own is the verdict on t alone.
+// The result is LateClosed if the period was handled with another offset. It is LateUndecided or
+// LateForgotten if the period may have been handled so. Otherwise the result is own.
 func (v *view) periodRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerdict {
 	offset := v.job.Spec.Bounds.Offset
 	if t.removed {
@@ -37,8 +37,9 @@ func (v *view) periodRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerd
 		case verdict == ledger.LateUndecided:
 			own = verdict // a silent node may complete that commit
 		case verdict != ledger.LateForgotten, slices.ContainsFunc(reads, hasRecord):
-			// 01:00 was handled, or one node has kept its record through a loss of data. If its run
-			// was interrupted, the scans recover it as 01:00.
+			// 01:00 was handled, or one node has kept the record of 01:00 through a loss of data.
+			// So 01:00:29 must not run. If the run of 01:00 was interrupted, the scans recover that
+			// run under its own time, 01:00.
 			return ledger.LateClosed
 		case own == ledger.LateMissed:
 			// The nodes have lost the records of 01:00, and only an unfinished report or attempt is
@@ -54,8 +55,9 @@ func (v *view) periodRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerd
 
 func hasRecord(r ledger.LateRead) bool { return r.Owner != "" }
 
-// describedRecords is periodRecords for records that are gone, or that an earlier version wrote
-// without an offset. It takes the offsets from the descriptions of the job's other schedules.
+// describedRecords is like periodRecords, but takes the former offsets from the descriptions of the
+// job's other schedules. That covers the periods whose records are gone, or were written without an
+// offset by an earlier version.
 func (v *view) describedRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerdict {
 	for _, f := range v.lineage.all() {
 		other := v.lineage.others[f.Description]
@@ -63,8 +65,9 @@ func (v *view) describedRecords(t pastTick, own ledger.LateVerdict) ledger.LateV
 		if then.Equal(t.At) {
 			continue
 		}
-		// A tick that has left the history counts as closed. But if the former schedule had ended at
-		// 00:59:30, then 01:00 was never due, and 01:00:29 must still run.
+		// If 01:00 has left the history, its period counts as closed, but only if 01:00 was ever
+		// due. If the former schedule ended at 00:59:30, 01:00 was never due, and 01:00:29 must
+		// still run.
 		isPruned := !then.After(v.PrunedUpTo())
 		if isPruned && v.lineage.formerTime(t.At).Equal(then) {
 			return ledger.LateClosed
@@ -75,13 +78,17 @@ func (v *view) describedRecords(t pastTick, own ledger.LateVerdict) ledger.LateV
 			return v.showsPeriod(r, then, other.Offset)
 		})
 		if !recorded {
-			// No node can ever decide a pruned time, so that would leave the tick open for good.
+			// The verdict on a pruned time is not used. No node can ever decide that time, so t
+			// would stay open for good.
 			if own != ledger.LateMissed || isPruned || !mayHaveRunEarlier(f, other, t.At) {
 				continue
 			}
-			// A node that has restarted at 01:00:10 knows 01:00:29, but may have lost a run of 01:00.
-			// A large offset can make the former time a present tick too. A run at that time is then
-			// of another period, and only doubt about the time carries over.
+			// The verdict on 01:00 applies to 01:00:29 too: a node that restarted at 01:00:10 has
+			// its data for 01:00:29, but may have lost a run of 01:00.
+			//
+			// There is one exception. With a large offset, the former time can also be a tick of
+			// the present schedule. A run at that time belongs to another period. The verdict then
+			// applies only if it says that the nodes lack data or were not read.
 			inDoubt := verdict == ledger.LateForgotten || verdict == ledger.LateUndecided
 			if inDoubt || !v.job.Spec.Has(then) {
 				own = verdict
@@ -99,15 +106,17 @@ func (v *view) describedRecords(t pastTick, own ledger.LateVerdict) ledger.LateV
 	return own
 }
 
-// showsPeriod reports whether a node's data for a former time belongs to the schedule with the
-// given offset. A record of 01:00 with an offset of 60 s is of the period 00:59, and so does not.
+// showsPeriod reports whether r, a node's data for a former time, belongs to the schedule with the
+// offset formerOffset. For example, a record of 01:00 with an offset of 60 s belongs to the period
+// 00:59. It says nothing about the period 01:00 of a schedule without an offset.
 func (v *view) showsPeriod(r ledger.LateRead, then time.Time, formerOffset time.Duration) bool {
 	offset := ledger.OffsetOf(r.Owner)
 	if r.Owner != "" && offset.Delay == formerOffset {
 		return true
 	}
 	// The offset is unknown if an earlier version wrote the record, or if the node has only the
-	// result. The run then counts, unless it can be that of a present tick.
+	// result. Such a run counts for the former schedule, unless the present schedule has a tick at
+	// the same time.
 	wasHandled := r.Owner != "" || r.Ended
 	return wasHandled && !offset.Known && !v.job.Spec.Has(then)
 }

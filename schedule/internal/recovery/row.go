@@ -15,8 +15,8 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
-// MaxRowAge is how far the ticks of a row reach back. The nodes are certain to keep the record of a
-// run for longer, so a finished row does not run again.
+// MaxRowAge is the age of the oldest tick of a row that a scan checks. The nodes are certain to
+// keep the record of a run for longer than that, so a finished row does not run again.
 const MaxRowAge = claim.MinRecordTTL - 24*time.Hour
 
 // A Row is the part of a Job that comes from a source. The replica's copy of the job may be out of
@@ -26,8 +26,8 @@ type Row struct {
 	FirstUse time.Time // when a replica of these nodes first had a source
 	// Rescheduled is the Since that the source has returned, also for a one-time job.
 	Rescheduled time.Time
-	// Unseen is when this replica last saw the table without this version. It is zero in the first
-	// load.
+	// Unseen is when this replica last saw the table without this version of the row. It is zero
+	// for the rows of the first load.
 	Unseen time.Time
 	// Edited means that the Job replaces one of the same row with another definition or options.
 	Edited bool
@@ -54,7 +54,7 @@ type Row struct {
 	asking, failed bool // failed: the last answer was an error
 }
 
-// Confirm records that the source has returned this version of the row at a time, or later.
+// Confirm records that the source still had this version of the row at the given time, or later.
 func (r *Row) Confirm(at time.Time) {
 	if ms := at.UnixMilli(); ms > r.confirmedUntil.Load() { // either of two concurrent calls may win
 		r.confirmedUntil.Store(ms)
@@ -74,8 +74,10 @@ func (j *Job) adoptRow(old *Job) {
 	if row.Unseen.IsZero() {
 		return
 	}
-	// Suppose that a reminder for 09:00 is inserted at 08:59:58, and loaded at 09:00:05. Perhaps no
-	// replica knew its tick. So this one reports the tick even if the nodes lose all their data.
+	// Remember the ticks that were due just before this replica loaded the row. Suppose that a
+	// reminder for 09:00 is inserted at 08:59:58, and loaded at 09:00:05. Perhaps no replica knew
+	// the tick when it was due. This replica remembers it as unresolved, and so reports it even if
+	// the nodes lose all their data.
 	for _, at := range j.Spec.DueTimes(row.Unseen.Add(-maxSinceLead), added).All {
 		wasDue := !at.After(added) && !at.Before(row.Since)
 		if wasDue && (old == nil || !old.Spec.Has(at)) {
@@ -84,9 +86,9 @@ func (j *Job) adoptRow(old *Job) {
 	}
 }
 
-// adoptFormer adds the schedule of the row's previous Job to its former ones. If the row was
-// invalid in between, the new Job inherits no ticks. It still reports those that the previous Job
-// missed.
+// adoptFormer adds the schedule of old, the row's previous Job, to the row's former schedules. If
+// the row was invalid in between, the new Job inherits no ticks. The new Job still reports the
+// ticks that the previous Job missed.
 func (j *Job) adoptFormer(old *Job, added time.Time) {
 	firstAdded := j.Scanner.config.Clock.At(cmp.Or(old.firstAdded, old.Added))
 	since := clock.Later(firstAdded, old.Row.Since.Add(-time.Millisecond))
@@ -114,14 +116,18 @@ func (j *Job) otherSchedule(description string) spec.Other {
 	return j.Spec.Other(description)
 }
 
-// withNewest returns a new list that begins with f, and is no longer than that of a node.
+// withNewest returns a new list of f followed by older. Like a node's list of former schedules, it
+// has at most script.MaxFormer entries.
 func withNewest[T any](f T, older []T) []T {
 	return append([]T{f}, older[:min(len(older), script.MaxFormer-1)]...)
 }
 
-// confirmed reports whether the job is known to be current. If not, it asks the source without
-// blocking, and the answer causes a scan. Repeated failures cause none, or the replica would ask a
-// failing source in a loop. The job's open ticks then bring the next scan.
+// confirmed reports whether the job is known to be current, as a job that is no row always is.
+// Otherwise it asks the source without blocking, and the answer causes a scan.
+//
+// If the source fails several times in a row, only the first failure causes a scan. Otherwise the
+// replica would ask a failing source in a loop. The job is still scanned again later, because it
+// has open ticks.
 func (j *Job) confirmed() bool {
 	row := j.Row
 	if row == nil {
@@ -129,8 +135,9 @@ func (j *Job) confirmed() bool {
 	}
 	row.mu.Lock()
 	defer row.mu.Unlock()
-	// The source need not be asked about a removed job. An answer removes a changed row before it
-	// extends validUntil, so a valid answer counts only if the job is still there.
+	// The source need not be asked about a removed job. If an answer shows that the row has
+	// changed, the Job is removed first, and validUntil is extended afterwards. So validUntil alone
+	// does not show that this Job is current, and Removed is checked again.
 	if j.Host.Removed() || time.Now().Before(row.validUntil) {
 		return !j.Host.Removed()
 	}
@@ -157,22 +164,24 @@ func (j *Job) confirmed() bool {
 	return false
 }
 
-// rowStart returns the time after which the ticks of a row count. known is since when the nodes or
-// this replica have had the schedule. If a row has a Since of 00:30 and is first loaded at 03:10,
-// its ticks count from 00:30.
+// rowStart returns the time after which the ticks of a row count. The argument known is the time
+// since which the nodes or this replica have had the schedule. If a row has a Since of 00:30 and is
+// first loaded at 03:10, its ticks count from 00:30.
 //
-// Since reaches back only to the first use of a source, or the first deploy would repeat the
-// previous scheduler's work. A tick goes unreported in these cases:
-//   - No replica knew the row when the tick was due, and Since does not cover it.
+// Ticks from before Row.FirstUse do not count through Since. Otherwise the first deploy with a
+// source would repeat the previous scheduler's work.
+//
+// A tick goes unreported in these cases:
+//   - No replica knew the row when the tick was due, and Since does not cover the tick.
 //   - The row got a later Since with the same times while no replica could read it. That looks like
-//     a row that was disabled until then. Otherwise a running replica ignores such a Since, because
-//     many tables have only updated_at.
-//   - All replicas stopped before they had stored the row's schedule, or that it was changed and
-//     changed back.
+//     a row that was disabled until the new Since. A replica that could read the row ignores such a
+//     Since, because many tables have only updated_at.
+//   - All replicas stopped before they had stored the row's schedule, or before they had stored
+//     that the schedule was changed and changed back.
 //   - A smaller spread moved the tick into the past, no replica could start or report it, and the
 //     former spread came back after the tick's time.
-//   - All nodes lost their data, and no replica is left that saw the row appear. Any other replica
-//     would report every finished reminder, so it only logs a warning.
+//   - All nodes lost their data, and no replica is left that saw the row appear. The other replicas
+//     only log a warning, because they would otherwise report every finished reminder.
 func (j *Job) rowStart(history func() ledger.JobHistory, known time.Time) time.Time {
 	since := j.Row.Since.Add(-time.Millisecond)
 	reach := j.Scanner.config.Clock.Now().Add(-MaxRowAge)
@@ -180,15 +189,18 @@ func (j *Job) rowStart(history func() ledger.JobHistory, known time.Time) time.T
 	if j.policy.oneTime && owed.Before(known) {
 		return owed
 	}
-	// The times can change although Since does not, as when a deploy adds a spread. The ticks after
-	// Since were then not those of this schedule, and reaching back would repeat their work.
+	// A row's times can change while its Since stays, as when a deploy adds a spread. The ticks
+	// between Since and that change ran under the other schedule. If the history has such a tick,
+	// the present schedule must not count from Since, or it would repeat that work.
 	ofOtherSchedule := func(t ledger.TickStatus) bool {
-		// An operator can ask for a run at any time, and a tick without a token was not committed.
+		// Manual runs and reruns prove nothing, because an operator can ask for them at any time. A
+		// tick without a token was not committed.
 		wasScheduled := !t.Manual && !t.Rerun && t.Token != 0
 		if !wasScheduled || !t.At.After(since) || t.At.After(known) {
 			return false
 		}
-		// A fencing token cannot date the run, because it follows the clock of its replica's machine.
+		// The run is dated by Began and not by its fencing token, because a token follows the clock
+		// of the replica's machine.
 		ended := t.Status == ledger.StatusDone || t.Status == ledger.StatusFailed
 		ranBeforeKnown := ended && t.Began.Add(time.Second).Before(known)
 		return ranBeforeKnown || !j.Spec.Has(t.At)
@@ -201,9 +213,10 @@ func (j *Job) rowStart(history func() ledger.JobHistory, known time.Time) time.T
 	return clock.Later(known, since)
 }
 
-// RowOwes reports whether this replica should claim a tick from before it had the row, such as
-// 01:00 at a start at 01:00:05. The tick must count, and neither it nor a later tick may be
-// committed. A manual run replaces no tick. RowOwes blocks while it reads the nodes.
+// RowOwes reports whether this replica should claim a tick that was due before the replica had the
+// row. An example is 01:00, if the replica starts at 01:00:05. The tick must be after rowStart, or
+// be inherited. Neither the tick nor a later tick may be committed; manual runs do not count here.
+// RowOwes blocks while it reads the nodes.
 func (j *Job) RowOwes(ctx context.Context, at time.Time) bool {
 	r, _ := j.access.Engine.Jobs().ReadJob(ctx, j.name)
 	if !r.Answered() { // an empty history would make every tick look open
@@ -221,8 +234,9 @@ func (j *Job) RowOwes(ctx context.Context, at time.Time) bool {
 	})
 }
 
-// isFinishedRow reports whether the job is a row that had ended long before this replica got it. A
-// deploy must not bring such a job back: it is not announced, and retires after its first scan.
+// isFinishedRow reports whether the job is a row whose schedule had ended at least retireDelay
+// before this replica got it. A deploy must not bring such a job back. So the job is not announced,
+// and its delay before retiring counts from its last activity (see retireIfFinished).
 func (j *Job) isFinishedRow() bool {
 	return j.Row != nil && j.Spec.HasEnded(j.Scanner.config.Clock.At(j.Added).Add(-retireDelay))
 }

@@ -15,8 +15,9 @@ const restartCheckInterval = 5 * time.Second
 // rowRefreshCost limits the refreshes of rows to 200 a second on average.
 const rowRefreshCost = 5 * time.Millisecond
 
-// A RowAnnouncer keeps the stored schedules of rows current. It announces a row only just after it
-// was read, so that a replica with an old copy does not replace the stored schedule.
+// A RowAnnouncer keeps the stored schedules of rows current. It announces a row only just after the
+// row was read from the source. Otherwise a replica with an old copy of the row could replace a
+// newer stored schedule.
 type RowAnnouncer struct {
 	wake chan struct{} // capacity 1
 
@@ -44,9 +45,9 @@ func (a *RowAnnouncer) update(change func()) {
 	}
 }
 
-// Run announces until ctx ends. It goes through all rows in rounds. After each load it refreshes
-// the next rows, 200 for each second since the previous load. So the cost of a load does not grow
-// with the table.
+// Run announces rows until ctx ends. It goes through all rows in rounds, and a round can span
+// several loads of the source. After each load, Run refreshes the round's next rows: 200 for each
+// second since the previous load. So the cost of a load does not grow with the table.
 //
 // If a node may have lost its data, Run calls loadSoon, and refreshes all rows after that load.
 func (a *RowAnnouncer) Run(
@@ -96,8 +97,9 @@ type rowRound struct {
 	renewed   time.Time // when the last round of full announcements began
 }
 
-// next returns the jobs to announce now. It begins a new round if one is due, and the last has
-// ended. A round through 20,000 rows takes 100 s, so starting anew would never reach the last rows.
+// next returns the jobs to announce now. It begins a new round only if one is due and the previous
+// round has ended. A round through 20,000 rows takes 100 s, but a new round is due after at most
+// 40 s. If the new round replaced the unfinished one, the last rows would never be announced.
 func (r *rowRound) next(now time.Time, rows func() []*Job) ([]*Job, announceMode) {
 	if len(r.remaining) == 0 && now.Sub(r.began) >= minRefreshInterval+rand.N(minRefreshInterval) {
 		r.remaining = rows()
@@ -118,7 +120,8 @@ func (r *rowRound) next(now time.Time, rows func() []*Job) ([]*Job, announceMode
 	return jobs, r.mode
 }
 
-// A dataset identifies the data of one node. A flush changes only the end of its quarantine.
+// A dataset identifies the data of one node. It includes votesFrom, the end of the node's
+// quarantine, because a flush changes neither of the two IDs.
 type dataset struct {
 	runID, replicationID string
 	votesFrom            int64

@@ -17,7 +17,8 @@ type setbackLog struct {
 	nextWarning time.Time
 }
 
-// check logs a warning if one is due, and ticks are blocked until well after now.
+// check logs a warning if ticks are blocked for more than ledger.MinSetback from now. It logs at
+// most once in setbackLogInterval.
 func (l *setbackLog) check(blockedUntil, now time.Time) {
 	if blockedUntil.Sub(now) <= ledger.MinSetback || time.Now().Before(l.nextWarning) {
 		return

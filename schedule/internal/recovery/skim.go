@@ -10,12 +10,13 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/roster"
 )
 
-// A scan reads a job's history from all nodes, which is too much for each of fifty replicas. So a
-// replica that is not one of the job's watchers skims instead: it peeks at the expired ticks of
-// many jobs in one call. If a tick is neither closed nor running, it scans the job at once. So
-// reports and attempts do not wait for watchers that have died.
+// A scan reads a job's history from all nodes. That is too much load if each of fifty replicas does
+// it. So a replica that is not one of the job's watchers skims instead: it peeks at the expired
+// ticks of many jobs in one call. If a tick is neither closed nor running, the replica scans the
+// job at once. So reports and attempts are not delayed if the watchers have died.
 //
-// A scan cannot ask fewer nodes, because a split claim leaves its record on only some.
+// A scan itself cannot save load by asking fewer nodes, because a claim that has split the votes
+// leaves its record on only some nodes.
 
 // skimState is the part of scanState that skims use.
 type skimState struct {
@@ -39,8 +40,8 @@ func (s *Scanner) skim(ctx context.Context, due []*Job) (rest []*Job) {
 	var ticks []quorum.TickID
 	for _, j := range due {
 		from := j.state.skim.from
-		// While a node is joining, run results are copied to the nodes that lack them. Only a scan
-		// does that.
+		// While a node is joining, a scan sends the run results that any node lacks to all nodes
+		// (Recorder.CopyResults). A skim does not, so every job then needs a scan.
 		if !j.state.skim.allowed || j.rank.Watches() || engine.Joining() != 0 {
 			rest = append(rest, j)
 			continue
@@ -70,16 +71,17 @@ func (s *Scanner) skim(ctx context.Context, due []*Job) (rest []*Job) {
 	return rest
 }
 
-// finish schedules the job's next check, given a sighting of each expired tick. It returns false
-// instead if the job needs a scan.
+// finish schedules the job's next check, and returns true. seen has one sighting for each expired
+// tick. If the job needs a scan, finish returns false and schedules nothing.
 func (k skim) finish(seen []roster.Sighting, now time.Time) bool {
 	j, state := k.job, &k.job.state.skim
 	closed, wait := len(seen), maxIdleInterval // closed counts the ticks before a running one
 	for i, s := range seen {
 		switch {
 		case closed < i && s.State != script.StateSkip:
-			// The run of 01:00 seems to hold the run lock, but 02:00 was not skipped. The lock may be
-			// that of 02:00, on the same replica. A skipped tick causes no such doubt, and needs no scan.
+			// The run of 01:00 seems to hold the run lock, but 02:00 was not skipped. The same
+			// replica may hold the lock for 02:00 instead, and the run of 01:00 may be lost. So the
+			// job needs a scan. If 02:00 was skipped, there is no such doubt.
 			return false
 		case s.State == script.StateOnce && s.LockTTL > 0:
 			closed = i
@@ -102,10 +104,13 @@ func (k skim) finish(seen []roster.Sighting, now time.Time) bool {
 	case !k.nextExpiry.IsZero():
 		wait = min(wait, max(k.nextExpiry.Sub(now), minScanInterval)+j.watchJitter())
 	case closed == len(seen) && !state.succeeded:
-		// The job's last tick is closed. Only a scan knows whether it failed, and so when the job may
-		// retire. While that tick is running, the skims go on.
+		// The job's last tick is closed, but no skim has seen it succeed. A scan must find out
+		// whether the tick failed, because that decides when the job may retire. While the last
+		// tick is still running, neither this case nor the next applies, and the skims go on.
 		return false
 	case closed == len(seen):
+		// The job's last tick has succeeded. No scan need follow, so the skim must retire the job.
+		// Otherwise the finished job would stay on this replica.
 		j.retireIfFinished(ledger.Snapshot{}, now)
 	}
 	if !state.scanned { // the watchers may be dead, and this replica may replace one
@@ -120,12 +125,14 @@ func (j *Job) isClosed(s roster.Sighting) bool {
 	if s.Outcome != "" { // a further attempt can be interrupted too, and a report can be unfinished
 		return s.Outcome != script.OutcomeTry && s.Outcome != script.OutcomeLost
 	}
-	// A run under OverlapAllow promises no result, but a scan reports it once its timeout has passed.
-	// A job without a history stores no results, so none of its runs is ever overdue.
+	// A run under OverlapAllow (StateRun) promises no result. But if the job has a timeout, a scan
+	// reports a run that has no result after that time, so the tick is not closed yet. A job
+	// without a history stores no results, so none of its runs is ever overdue.
 	mayBeOverdue := s.State == script.StateRun && j.MaxRunTime > 0 &&
 		j.Ticks.Recorder.KeepsResults()
 	awaitsResult := script.PromisesResult(s.State) || mayBeOverdue
-	// If the replies to this replica's commit were lost, the tick has a record but has not run. No
-	// other replica can know that.
+	// A record of an abandoned claim does not close the tick. If the replies to this replica's
+	// commit were lost, the tick has a record but has not run. No other replica can know that, so
+	// this replica must scan the job.
 	return s.Owner != "" && !awaitsResult && !j.Claimer.IsAbandoned(s.Owner)
 }

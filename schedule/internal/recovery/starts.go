@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// countedTicks is for how many ticks of a job a replica keeps the count. A further attempt starts
-// within seconds, so usually only the newest tick needs it.
+// countedTicks is the number of a job's ticks for which a replica remembers the attempt number. A
+// further attempt starts within seconds, so usually only the newest tick's number is needed.
 const countedTicks = 8
 
 // A lastStart is what a replica knows of a tick's newest attempt.

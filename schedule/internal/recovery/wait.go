@@ -10,11 +10,12 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
-// Under OverlapWait, a tick that meets a run gets no record, and so looks like a missed tick. This
-// file tells the two apart.
+// Under OverlapWait, a tick that is due during a run gets no record while it waits, and so looks
+// like a missed tick. Such a tick is said to have met the run. This file tells the two kinds of
+// tick apart.
 
-// waitScanInterval is the time between two scans while a tick waits. They matter only if the run's
-// replica dies or shuts down; otherwise that replica scans when the run ends.
+// waitScanInterval is the time between two scans while a tick waits for a run. These scans matter
+// only if the run's replica dies or shuts down. Otherwise that replica scans when the run ends.
 const waitScanInterval = 10 * time.Second
 
 // waitedTicks holds the newest ticks that are known to have met a run. The zero value is empty.
@@ -37,9 +38,10 @@ func (w *waitedTicks) has(id int64) bool {
 	return slices.Contains(w.ids, id)
 }
 
-// mayWait reports whether a scan must check t even within its Grace, so that t starts as soon as
-// the run ends. If the claim of 01:00 has met a run, the tick is due even while this replica's
-// clock still shows 00:59:59.
+// mayWait reports whether t may be waiting for a run. A scan must check such a tick even within its
+// Grace, so that the tick starts as soon as the run ends. If the claim of 01:00 has met a run, the
+// nodes have found the tick due. It then counts as due even while this replica's clock still shows
+// 00:59:59.
 func (j *Job) mayWait(t pastTick, now time.Time) bool {
 	return j.policy.waitForRun && (!t.At.After(now) || j.waited.has(t.ID()))
 }
@@ -47,9 +49,10 @@ func (j *Job) mayWait(t pastTick, now time.Time) bool {
 // metRun reports whether t, which has not run, was due during a run. Any of these shows that:
 //
 //   - This replica's claim met the run lock.
-//   - Another replica has listed the tick as waiting. The history does not show the lock of a dead
-//     replica, and a long run can drop out of it.
-//   - The history shows the run. No replica may have claimed the tick, as during a shutdown.
+//   - Another replica has listed the tick as waiting. The list is needed because the history does
+//     not show the lock of a dead replica, and because a long run can drop out of the history.
+//   - The history shows the run. This is the only sign if no replica has claimed the tick, as
+//     during a shutdown.
 func (j *Job) metRun(r ledger.Snapshot, history func() ledger.JobHistory, t pastTick) bool {
 	if !j.policy.waitForRun {
 		return false
@@ -58,14 +61,17 @@ func (j *Job) metRun(r ledger.Snapshot, history func() ledger.JobHistory, t past
 		slices.ContainsFunc(history().Ticks, t.wasDueDuring)
 }
 
-// wasDueDuring reports whether a run of another tick was in progress while t could start on time.
-// Nothing shows how long a lost run has lasted. So one that began at 02:00:10 does not turn a
-// missed 02:00 into a waiting tick.
+// wasDueDuring reports whether the given run, of another tick, was in progress while t could start
+// on time. A lost run does not count, because nothing shows how long it lasted. So a lost run that
+// began at 02:00:10 does not turn a missed 02:00 into a waiting tick.
 func (t pastTick) wasDueDuring(run ledger.TickStatus) bool {
 	beganInTime := clock.Later(run.At, run.Began).Before(t.onTimeUntil)
 	if run.At.UnixMilli() == t.ID() || !beganInTime {
 		return false
 	}
+	// The run may have ended before the scan. Suppose that the run of 01:00 lasts until 02:05, and
+	// that no replica claims 02:00. Only the run's duration then shows the overlap. Without this
+	// check, 02:00 would count as missed, and would not start as the waiting tick.
 	endedAfterTick := run.Took > 0 && run.Began.Add(run.Took).After(t.At)
 	return run.Status == ledger.StatusRunning || endedAfterTick
 }
@@ -83,8 +89,9 @@ func (j *Job) isReplaced(history ledger.JobHistory, t pastTick) bool {
 	if !t.Next.IsZero() && !j.Scanner.config.Clock.Now().Before(t.Next) {
 		return true
 	}
-	// During a deploy, a replica with another schedule can run 01:30 while 01:00 waits. A manual run
-	// replaces no tick. Nor does a tick without a token, whose commit has reached no majority.
+	// A later tick of another schedule replaces t too: during a deploy, another replica can run
+	// 01:30 while 01:00 waits. A manual run replaces no tick. A tick without a token does not count
+	// either, because its commit has reached no majority.
 	return slices.ContainsFunc(history.Ticks, func(other ledger.TickStatus) bool {
 		return other.At.UnixMilli() > t.ID() && other.Token != 0 && !other.Manual
 	})

@@ -9,42 +9,46 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 )
 
-// This file decides when a job is scanned while one of its runs may be in progress. A replica looks
-// a fixed time after the run's last sign of life: its scheduled time, or the last renewal of its
-// run lock. From a runner's death, with the default TTL, the times add up as follows:
+// This file decides when a job is scanned while one of its runs may be in progress. A replica scans
+// the job a fixed time (watchDelay) after the run's last sign of life. That sign is the run's
+// scheduled time, or the last renewal of its run lock. With the default TTL, the times from the
+// death of the run's replica to the next attempt or the report add up as follows:
 //
-//	              look   jitter  then wait for                        total
+//	              delay  jitter  then wait for                        total
 //	next attempt  10 s   0.5 s   MinAttemptDelay + youngestHeadStart  18.5 s
 //	lost report   20 s   3 s     lostDelay                            38 s
 //
-// Each of the two scans can also wait minPassInterval for its pass. If the claim for the attempt or
-// the report fails, the next pass repeats it.
+// Two scans are involved: one finds the run lock free, and one acts after the wait. Each can also
+// wait minPassInterval for its pass. If the claim for the attempt or the report fails, the next
+// pass repeats the claim.
 //
 // With another healthy replica and nodes that answer promptly, a tick is reported within these
 // times. A TTL below 10 s counts as 10 s.
 //
-//   - Its replica dies during the run: TTL + 30 s.
-//   - It dies, and the job's ticks are at most 30 s apart: TTL + 50 s.
-//   - It dies within 40 s of RunNow or of a change of the schedule, or of Trigger or Rerun if Redis
-//     forbids Pub/Sub: TTL + 50 s.
-//   - It dies, and after restarts only a minority of the nodes has the tick's record: TTL + 30 s
-//     after Grace ends. A further attempt also waits for Grace.
-//   - It dies, and only the other replicas had changed the job to OverlapAllow before the tick: two
-//     minutes after Grace ends.
-//   - It dies in an unaligned interval: two minutes after the interval and Grace have ended.
+//   - The tick's replica dies during the run: TTL + 30 s.
+//   - The replica dies, and the job's ticks are at most 30 s apart: TTL + 50 s.
+//   - The replica dies within 40 s of RunNow or of a change of the schedule: TTL + 50 s. If Redis
+//     forbids Pub/Sub, the same holds within 40 s of Trigger or Rerun.
+//   - The replica dies, and after restarts only a minority of the nodes has the tick's record:
+//     TTL + 30 s after Grace ends. A further attempt also waits for Grace.
+//   - The replica dies, and only the other replicas had changed the job to OverlapAllow before the
+//     tick: two minutes after Grace ends.
+//   - The replica dies, and the job is Unaligned: two minutes after the interval and Grace have
+//     ended.
 //   - No replica ran the tick: two minutes after Grace ends or the next tick is due.
 //   - The nodes or all replicas were down: two minutes after the outage.
 //
 // A further attempt starts within TTL + 10 s, or TTL + 40 s just after a change of the schedule. It
-// also waits for a run in progress, and for a free slot. Package roster has the delay after the
-// death of all three watchers.
+// also waits for a run in progress, and for a free slot. Package roster documents the extra delay
+// if all three watchers die.
 const (
 	attemptWatchDelay, attemptWatchJitter = 10 * time.Second, 500 * time.Millisecond
 	lostWatchDelay, lostWatchJitter       = 20 * time.Second, 3 * time.Second
 
-	// youngestScanInterval applies to the youngest replica while a run with several attempts is in
-	// progress. Shutdown releases a run lock before it expires, and the youngest must not notice
-	// that much later than the other replicas.
+	// youngestScanInterval is the time between two scans on the youngest replica, while a run with
+	// several attempts is in progress. Shutdown releases a run lock before the lock expires, so the
+	// run can be interrupted at any time. The youngest replica should start the next attempt, and
+	// so must not notice the interruption much later than the other replicas.
 	youngestScanInterval = 2 * time.Second
 )
 
@@ -64,8 +68,9 @@ func (j *Job) watchJitter() time.Duration {
 	return rand.N(lostWatchJitter)
 }
 
-// watchesStarts reports whether ticks are checked before their onTimeUntil. That needs runs that
-// start at the scheduled time and promise a result.
+// watchesStarts reports whether scans check ticks before their onTimeUntil, to find interrupted
+// runs early. That is useful only if the job's runs start at the scheduled time and promise a
+// result.
 func (j *Job) watchesStarts() bool {
 	if j.policy.attempts > 1 {
 		return true
@@ -74,8 +79,9 @@ func (j *Job) watchesStarts() bool {
 	return promisesResult && !j.Unaligned
 }
 
-// untilLockCheck returns the time until the next look at a run lock that has ttl left. By then, the
-// lock has expired unless its holder is alive, and watchDelay has passed since its last renewal.
+// untilLockCheck returns the time until the next check of a run lock that expires after ttl. By the
+// time of that check, the lock has expired unless its holder is alive, and at least watchDelay has
+// passed since the last renewal.
 func (j *Job) untilLockCheck(ttl time.Duration) time.Duration {
 	return ttl + max(j.watchDelay()-j.access.TTL, 0) + j.watchJitter()
 }
@@ -99,7 +105,8 @@ func (j *Job) nextTickCheck(
 	case !j.isFrequent(ticks):
 		return nextExpiry.Add(j.watchJitter())
 	case len(r.Unfinished(now)) > len(r.Unfinished(ticks[len(ticks)-1].At)):
-		// A frequent job is scanned only every few ticks, but this read shows a newer run in progress.
+		// A frequent job is scanned only every few ticks, but this read shows that a newer run is
+		// in progress.
 		holder, _ := r.RunLockHolder(j.access.MaxTTL)
 		return clock.Later(nextExpiry, now.Add(j.untilLockCheck(r.RunLockTTL(holder))))
 	}
