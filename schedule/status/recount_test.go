@@ -76,17 +76,20 @@ func TestAGaugeSaysWhetherAFailoverWouldStopTheNode(t *testing.T) {
 func TestAFailoverWouldStopANodeThatJustMeetsMinReplicasToWrite(t *testing.T) {
 	for name, c := range map[string]struct {
 		connected, needed int // Redis replicas
-		trust             bool
+		trust, noGuard    bool
 		want              string
 	}{
-		"three servers":                    {2, 1, false, "0"},
-		"two servers":                      {1, 1, false, "1"},
-		"three servers, and TrustReplicas": {2, 1, true, "0"},
-		"two servers, and TrustReplicas":   {1, 1, true, "1"},
+		"three servers":                    {2, 1, false, false, "0"},
+		"two servers":                      {1, 1, false, false, "1"},
+		"three servers, and TrustReplicas": {2, 1, true, false, "0"},
+		"two servers, and TrustReplicas":   {1, 1, true, false, "1"},
+		"three servers, and no guard":      {2, 1, false, true, "0"},
+		"two servers, and no guard":        {1, 1, false, true, "1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(f *fixture) {
 				f.config.TrustReplicas = c.trust
+				f.config.DisableRestartGuard = c.noGuard
 				a := f.replicaOfAPair()
 				f.nodes[0].ShowReplicas(2, c.needed)
 				f.until("00:01:00")
