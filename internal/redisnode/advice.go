@@ -79,7 +79,7 @@ func (n *RedisNode) explain(err error) error {
 // connections. The sentinels may accept those although their servers do not.
 func (n *RedisNode) withTLSAdvice(explained, cause error) error {
 	isPlain := n.client.Options().TLSConfig == nil
-	if n.reached.Load() || !isPlain || !closedByPeer(cause) {
+	if n.reached.Load() || !isPlain || !IsHangUp(cause) {
 		return explained
 	}
 	return fmt.Errorf("%w. %s", explained, n.schemeAdvice())

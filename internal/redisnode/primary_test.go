@@ -54,8 +54,8 @@ func TestOnlyAPrimaryThatTheSentinelsHaveJustNamedIsCalledDown(t *testing.T) {
 	}
 }
 
-// Sentinels can accept plain connections although their servers accept only TLS.
-func TestAPrimaryThatHasAlwaysHungUpMayNeedTLS(t *testing.T) {
+// A primary that has answered before accepts plain connections.
+func TestOnlyAPrimaryThatHasNeverAnsweredGetsAdviceOnTLS(t *testing.T) {
 	t.Parallel()
 	for reached, want := range map[bool]bool{false: true, true: false} {
 		node, err := Dial("redis://127.0.0.1:1?master_name=m", time.Second) // it does not connect

@@ -243,6 +243,25 @@ func TestAPrimaryThatIsDownIsNamed(t *testing.T) {
 	}
 }
 
+// Sentinels can accept plain connections although their servers accept only TLS.
+func TestAPrimaryThatHasAlwaysHungUpMayNeedTLS(t *testing.T) {
+	s := newSentinelSite(t, 1)
+	primary, err := net.Listen("tcp", "127.0.0.1:0")
+	realclient.Must(t, err)
+	defer primary.Close()
+	go func() {
+		for conn, err := primary.Accept(); err == nil; conn, err = primary.Accept() {
+			go func() {
+				defer conn.Close()
+				_, _ = conn.Read(make([]byte, 5)) // the header of a TLS record
+			}()
+		}
+	}()
+	host, port, _ := net.SplitHostPort(primary.Addr().String())
+	realclient.Do(t, s.sentinels[0], "SENTINEL", "MONITOR", "main", host, port, 1)
+	s.await([]string{s.addr("main")}, "nodes", exitNoQuorum, primary.Addr().String(), "rediss://")
+}
+
 // A machine that loses power takes its sentinel with it, and closes no connection.
 func TestAGroupIsReachedAlthoughItsSentinelFallsSilent(t *testing.T) {
 	s := newSentinelSite(t, 2)
