@@ -37,7 +37,7 @@ func newNodeMetrics(in *instruments) nodeMetrics {
 			"Time until a node that is missing Redis replicas votes without them, or 0 if that"+
 				" needs an operator. Other nodes have no sample."),
 		stopsAfterFailover: in.gauge("quorumlock.node.stops_after_failover", "{node}",
-			"1 if the node would stop voting after a failover because Redis replicas are missing,"+
+			"1 if the node would stop voting after a failover for lack of Redis replicas,"+
 				" else 0. A node that does not vote has no sample."),
 		unsafeList: in.gauge("quorumlock.unsafe_node_list", "{list}",
 			"1 if the named client has an unsafe list of nodes, else 0."),

@@ -111,7 +111,7 @@ var nodeGauges = []gauge[node]{
 		func(n node) (float64, bool) { return n.Offset.Seconds(), n.Err == nil || n.Offset != 0 }},
 	// A replica that is starting or cut off has no sample, because it cannot count the servers.
 	{"quorumlock_node_stops_after_failover", math.Max,
-		"1 if the node would stop voting after a failover because Redis replicas are missing," +
+		"1 if the node would stop voting after a failover for lack of Redis replicas," +
 			" else 0. A node that does not vote has no sample.",
 		func(n node) (float64, bool) { return bit(n.StopsAfterFailover), n.Err == nil }},
 }
