@@ -56,6 +56,22 @@ func TestAUserThatLosesTheRightToItsRecordGoesOnWithoutAGuard(t *testing.T) {
 	})
 }
 
+func TestAUserThatGetsInfoLateLearnsOfMissingRedisReplicas(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *fakenode.Node) {
+		server.ShowReplicas(2, 0)
+		server.Refuse(infoDenied, "info")
+		c := newClient(t, service, server)
+		wantNil(t, c.vote("first"))
+		server.Refuse("", "info")
+		wantQuarantine(t, c.check())
+		wantNil(t, c.admit())
+
+		server.ShowReplicas(0, 0)
+		time.Sleep(11 * time.Second)
+		wantText(t, c.check(), mayBePromoted)
+	})
+}
+
 func TestAnUnclearFirstContactDoesNotWeakenTheGuard(t *testing.T) {
 	for name, disturb := range map[string]func(*redisnode.Batch){
 		"the second INFO fails for another reason": func(batch *redisnode.Batch) {
