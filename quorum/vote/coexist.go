@@ -6,10 +6,11 @@ package vote
 // that answer only the clients of the first or the second list. The remaining nodes of a list are
 // off: they count toward the size of the list, but do not answer its clients.
 //
-// A tick that ran under one list must not look free under the other; see [DecideTick]. Say that a
-// tick has records on A and B of the list A, B, C. Under the list A, B, C, D, two records are no
-// majority, so the tick would run again. But while D is off, its clients assume that D has the
-// record too, and that makes three of four.
+// A tick that ran under one list must not look free under the other; see [DecideTick]. Suppose that
+// a tick ran under the list A, B, C, and has records on A and B. The other list is A, B, C, D. If D
+// answers, a client with that list finds two records on four nodes. That is no majority, so the
+// client runs the tick again. If D is off, the client must assume that D has a record too. That
+// makes three of four, so the client does not run the tick.
 //
 // The rule is therefore as follows. Take any majority of one list, and keep only its shared nodes.
 // Add the nodes that are off in the other list. The result must be a majority of the other list. If

@@ -5,7 +5,7 @@ type Tally struct {
 	Ours    int // the key was ours, and the request succeeded
 	Nobody  int // the key was missing
 	Rival   int // the key belonged to another client
-	Twice   int // the part of Rival that answers a resent request, whose first copy may have succeeded
+	Twice   int // the Rival replies to a resent request, whose first copy may have succeeded
 	Failed  int
 	Pending int
 }
@@ -23,9 +23,10 @@ const (
 // DecideHold decides whether a lock is still held, from the replies to a renewal. Only nodes that
 // still had our key count toward HoldKept.
 //
-// A node without the key does not count, even though the key could be set there again. Say that
-// most nodes lose the key at 03:00:00, and a rival holds the lock from 03:00:01 to 03:00:02. At
-// 03:00:03 those nodes are free again, but this client has not held the lock all along.
+// A node without the key does not count, even though the key could be set there again. Suppose that
+// most nodes lose the key at 03:00:00, and that a rival holds the lock from 03:00:01 to 03:00:02. A
+// renewal at 03:00:03 finds those nodes free. If they counted, the renewal would succeed, and this
+// client would never learn that the rival has held the lock in between.
 func DecideHold(t Tally, quorum int) HoldVerdict {
 	switch {
 	case t.Ours >= quorum:

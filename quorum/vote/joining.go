@@ -8,9 +8,11 @@ import "slices"
 // The functions in this file recognize the keys and the tick records of a client with the previous
 // list. Their results can only make a client give up, and never let it win.
 
-// Blockers returns each owner token whose nodes, together with the joining nodes, would be a
-// majority. As long as the keys with such a token exist, no other client with the new list can get
-// the lock. The token belongs either to a holder with the previous list, or to a contender that is
+// Blockers returns the owner tokens that keep this client from getting the lock. A token blocks if
+// the nodes that have a key with that token, plus the joining nodes, are a majority. Joining nodes
+// never vote, so too few nodes are left for this client while those keys exist.
+//
+// A blocking token belongs either to a holder with the previous list, or to a contender that is
 // about to win or to release its keys.
 func Blockers(votes []Vote, joining Set) (owners []string) {
 	for _, v := range votes {
@@ -30,14 +32,15 @@ func Blockers(votes []Vote, joining Set) (owners []string) {
 	return owners
 }
 
-// BlockingRecord looks for a tick record whose nodes, together with the joining nodes, would be a
-// majority. It returns the owner and the state of that record, or empty strings. DecideTick never
-// finds such a tick free, so asking again is useless. As in DecideTick, a record is ignored if the
-// function abandoned returns true for its owner.
+// BlockingRecord returns the owner and the state of a record that blocks the tick, or empty strings
+// if there is none. A record blocks if the nodes that have the record, plus the joining nodes, are
+// a majority. DecideTick never finds such a tick free, so reading the nodes again is useless. As in
+// DecideTick, a record is ignored if the function abandoned returns true for its owner.
 //
-// The owner is usually a replica with the previous list that has taken the tick. It can also be a
-// replica whose commit is incomplete, and that will finish or repeat the commit. If that replica
-// crashes first, the tick is lost, as after a crash that follows a complete commit.
+// The owner is usually a replica with the previous list that has taken the tick. The owner can also
+// be a replica whose commit is incomplete. The caller may leave the tick to that replica too, which
+// will finish or repeat its commit. If that replica crashes first, the tick is lost. But a crash
+// right after a complete commit loses the tick as well.
 func BlockingRecord(
 	reads []Read, joining Set, abandoned func(owner string) bool,
 ) (owner, state string) {

@@ -2,17 +2,20 @@ package vote
 
 import "time"
 
-// SlewRate returns how fast a clock may be corrected without counting as stepped, for the given
-// drift factor. One clock may speed up while another slows down, so the rate of each clock is about
-// half of the factor. The default factor of 0.16 suits chrony, which corrects by up to 1 s in 12 s.
-// A factor of 0.001 would cover the 500 ppm of adjtime.
+// SlewRate returns how fast a clock may be corrected without counting as stepped, in seconds per
+// second. The argument factor is the drift factor: the fraction by which two clocks may differ in
+// speed. One clock may speed up while the other slows down, so the result is about half of the
+// factor.
+//
+// The default factor of 0.16 gives 0.087. That suits chrony, which corrects by up to 1 s in 12 s. A
+// factor of 0.001 would cover the 500 ppm of adjtime.
 func SlewRate(factor float64) float64 { return factor / (2 - factor) }
 
 // maxStep is the largest clock step that is ever ignored.
 const maxStep = 100 * time.Millisecond
 
-// A Skew estimates how far a node's wall clock is ahead of the local monotonic clock, as a range.
-// Each reply bounds the offset to within one round trip.
+// A Skew estimates how far a node's wall clock is ahead of the local monotonic clock. The estimate
+// is a range, because the node reads its clock at an unknown moment between request and reply.
 type Skew struct {
 	Known     bool
 	low, high time.Duration
@@ -28,9 +31,11 @@ type Sighting struct {
 }
 
 // Next adds a sample. It returns the new estimate, and how far the node's clock has stepped since
-// the previous sample. A change of the offset is no step as far as round-trip times explain it, or
-// slewing at the given rate. Next also ignores a step that is no larger than the argument limit.
-// After a step the estimate starts over.
+// the previous sample.
+//
+// Next widens the previous range by as much as a clock can have slewed at the given rate. If the
+// sample's range lies outside the widened range, the gap between them is the step, and the estimate
+// starts over. A step that is no larger than the argument limit is returned as 0.
 func (s Skew) Next(
 	sample Sighting, limit time.Duration, rate float64,
 ) (now Skew, step time.Duration) {
@@ -69,9 +74,9 @@ func StepLimit(ttl time.Duration, factor float64) time.Duration {
 	return min(Drift(ttl, factor), maxStep)
 }
 
-// Together counts the elements of steps that are similar in size and direction to the argument
-// step. An element that equals step counts too. A zero in steps stands for a node whose clock has
-// not stepped, and never counts.
+// Together counts the nodes whose clocks have stepped by about the given step. The slice has the
+// step of each node. A zero stands for a clock that has not stepped, and never counts. Any other
+// element counts if it differs from the given step by at most twice the limit, or by at most 10%.
 func Together(steps []time.Duration, step, limit time.Duration) (n int) {
 	for _, other := range steps {
 		if other != 0 && (other-step).Abs() <= max(2*limit, step.Abs()/10) {

@@ -34,22 +34,23 @@ const (
 // after its record is on a majority of all nodes. The tick is therefore
 //
 //   - taken, if one owner's record is on a majority;
-//   - free, if no other owner can have a majority;
+//   - free, if no owner's record can be on a majority;
 //   - undecided otherwise.
 //
-// To find out whether an owner can have a majority, DecideTick assumes that the owner has a record
-// on every node that was not read. A node counts as read only if it has data for the time of the
-// tick and has granted this claim. Say that a rival has its record of the tick of 03:00:00 on node
-// A, and that B and C show none:
+// DecideTick relies on the absence of a record only if the node "was read": the node has answered,
+// has granted this claim, and has data for the time of the tick. Every other node is assumed to
+// have the record. Suppose that node A has a rival's record of the tick of 03:00:00, and that B and
+// C show no record:
 //
 //   - If B restarted at 03:00:01, it may have lost the record, and the rival may have run the tick.
 //   - If B refused this claim, the rival's commit can still arrive there.
 //   - If B and C were both read, the rival has only one node of three, and the tick is free.
 //
-// Records of different owners never add up. A record is ignored if the function abandoned returns
-// true for its owner token. That means that this process wrote the record, and knows that it did
-// not start the tick. Without this exception, a replica could not try again after the replies to
-// its own commit were lost.
+// Records of different owners never add up.
+//
+// A record is ignored if the function abandoned returns true for its owner token. The function does
+// so if this process wrote the record, and knows that it did not start the tick. Without this
+// exception, a replica could not try again after the replies to its own commit were lost.
 func DecideTick(
 	reads []Read, abandoned func(owner string) bool,
 ) (verdict TickVerdict, owner, state string) {

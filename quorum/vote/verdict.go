@@ -138,8 +138,9 @@ func Stand(votes []Vote, token string) Standing {
 	return Trails
 }
 
-// isAhead reports whether the contender with the given nodes and token beats a rival. The argument
-// other is the rival's owner token, or "" if no node has named a rival.
+// isAhead reports whether a contender beats a rival. The first two arguments are the contender's
+// number of nodes and its owner token. The last two are the same for the rival, whose token is ""
+// if no node has named a rival.
 func isAhead(nodes int, token string, otherNodes int, other string) bool {
 	if nodes != otherNodes {
 		return nodes > otherNodes
@@ -147,14 +148,15 @@ func isAhead(nodes int, token string, otherNodes int, other string) bool {
 	return other == "" || winsTie(token, other)
 }
 
-// UntilFree returns the minimum time until a majority of the nodes is free. The argument rivals
-// holds the remaining TTLs of the other clients' keys; a negative TTL means that the key never
-// expires. UntilFree may modify that slice. The arguments free and silent count the nodes that are
-// free now, and the nodes that did not answer.
+// UntilFree returns the minimum time until a majority of the nodes is free. The slice rivals has
+// the remaining TTL of each key of another client; a negative TTL means that the key never expires.
+// UntilFree may modify the slice. The argument free is the number of nodes that are free now, and
+// the argument silent is the number of nodes that did not answer.
 //
-// Nodes that did not answer count as already free. Say that a key has 5 s left on node A, and an
-// hour on node B, whose clock was set back. Node C is silent. A waiting client should try again in
-// 5 s, when A and C can be a majority, and not sleep for the hour.
+// Nodes that did not answer count as already free. Suppose that a lock's key has 5 s left on node
+// A. On node B, whose clock was set back, the key has an hour left. The third node, C, is silent. A
+// waiting client should try again in 5 s, when A and C can be a majority, and not sleep for the
+// hour.
 func UntilFree(rivals []time.Duration, free, silent, quorum int) time.Duration {
 	if len(rivals) == 0 || free >= quorum {
 		return 0
