@@ -2,12 +2,13 @@ package guard
 
 import "fmt"
 
-// This file decides when a text may advise "quorumlock admit". That command lets a node vote at
-// once, so it can give a lock to a second holder during any quarantine or failover.
+// This file decides when an error or a warning may advise "quorumlock admit". That command lets a
+// node vote at once. During a quarantine or a failover, it can thus give a lock to a second holder.
 //
-// If a node does not vote, a text may advise the command only together with the steps that must
-// come first. A client cannot tell the removal of a Redis replica from a failover, and a failover
-// can take any time. Only the operator knows which of the two has happened.
+// If a node does not vote, a message may advise the command only together with two precautions:
+// make sure that no other server is or becomes the primary, and then wait for MaxTTL. The client
+// cannot take the first precaution itself. The removal of a Redis replica looks like a failover to
+// the client, and a failover can take any time. Only the operator knows which has happened.
 
 // followManual is the remedy after Redis replicas were removed. That section has the conditions.
 const followManual = "follow docs/failovers.md#removing-redis-replicas"
@@ -16,17 +17,19 @@ const followManual = "follow docs/failovers.md#removing-redis-replicas"
 const afterRemoval = "If they were removed permanently and no other server is the primary, " +
 	followManual
 
-// afterRestart has the remedies for a primary that has restarted without its Redis replicas, as
-// when a deployment becomes standalone. Keep the text short: the status page shows only 500 bytes
-// of the error that contains it.
+// afterRestart is the advice for a primary that has restarted without its Redis replicas, as when a
+// deployment becomes standalone. The advice ends an error message. Keep it short, because the
+// status page shows only the first 500 bytes of that message.
 const afterRestart = "If none is ever promoted while its primary can serve clients, set" +
 	" Config.TrustReplicas. Or, if they are gone for good, make sure that no failover is in" +
 	" progress and no other server is the primary, wait for MaxTTL, then admit the node: " +
 	followManual
 
-// failoverWarning returns a warning if the node would not vote after a failover. The warning
-// advises "quorumlock admit" only if isVotingSteadily is true. The command then ends no quarantine,
-// and only lowers the recorded number of servers. Called with g.mu held.
+// failoverWarning returns a warning if the node would not vote after a failover. Called with g.mu
+// held.
+//
+// The warning advises "quorumlock admit" only if isVotingSteadily is true. Such a node has no
+// quarantine that the command could end, so the command only lowers the recorded number of servers.
 func (g *Guard) failoverWarning() string {
 	hasMajority := 2*(1+g.replicas.connected) > g.replicas.servers // else it reports a stop
 	if !hasMajority || !g.replicas.stopsAfterFailover() {
@@ -44,12 +47,15 @@ func (g *Guard) failoverWarning() string {
 
 // isVotingSteadily reports whether the node voted at its last admission, and has not changed
 // recently. A change is a new primary, or a lost Redis replica. A change is recent for as long as
-// the quarantine of a promoted server lasts. Called with g.mu held.
+// the quarantine of a promoted server lasts: MaxTTL plus extraQuarantine. Called with g.mu held.
 //
-// Suppose that a Redis replica leaves at 03:00:00. It may have been promoted, and with a MaxTTL of
-// 10 s it is then in quarantine until 03:00:23. "quorumlock admit" could reach that server and end
-// its quarantine. A client that has just started, as in the quorumlock command, does not know when
-// the last change was. So its first contact with the primary counts as a change.
+// Suppose that this quarantine lasts 23 s, and that a Redis replica disconnects at 03:00:00. That
+// server may have been promoted, and is then in quarantine until 03:00:23. "quorumlock admit" could
+// reach the promoted server and end its quarantine too early. So the result is false until
+// 03:00:23.
+//
+// A client that has just started, as in the quorumlock command, does not know when the last change
+// was. So its first contact with the primary counts as a change.
 func (g *Guard) isVotingSteadily() bool {
 	quarantined := g.from != 0 && g.quarantineEnd(g.since, g.from, g.maxTTL) > g.repliedAt
 	settled := g.now().Since(g.changedAt) >= g.commands.LargestMaxTTL()+g.extraQuarantine()

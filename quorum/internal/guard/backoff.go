@@ -48,7 +48,8 @@ type backoff struct {
 // but lasts at most maxBackoff, because an operator may end the quarantine early.
 //
 // The backoff applies only to keys that the node has already refused. A request for another key is
-// still sent, because the reply to a claim also says what the node knows about the claim's job.
+// still sent, although the node will refuse that key too. The request may be the claim of a tick,
+// and even a refusal then tells the caller what the node has stored about the job.
 type quarantineBackoff struct {
 	keys     map[string]bool
 	reported Quarantine
@@ -123,8 +124,9 @@ func (b *backoff) addQuarantined(key string, reported Quarantine, at time.Durati
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	q := &b.quarantine
-	// The code below never moves q.until later. So an expired backoff must be replaced, or this key
-	// would get no backoff.
+	// Start a new backoff if the last one has expired. The call of min below never moves q.until
+	// later. So an old q.until would stay in the past, and requests for this key would not be
+	// suspended.
 	if q.keys == nil || at >= q.until {
 		*q = quarantineBackoff{keys: make(map[string]bool), until: at + maxBackoff}
 	}
@@ -159,8 +161,8 @@ func (b *backoff) keyErr(key string) error {
 	return b.quarantineErr(current, refused)
 }
 
-// anyErr returns the refusal of any running backoff, or nil. During a backoff, a caller has just
-// asked the node, so the health check need not ask again.
+// anyErr returns the refusal of any running backoff, or nil. The health check uses that refusal
+// instead of asking the node, because a backoff shows that the node has just been asked.
 func (b *backoff) anyErr() error {
 	if refusal := b.refusalErr(); refusal != nil {
 		return refusal

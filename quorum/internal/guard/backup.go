@@ -19,7 +19,7 @@ type backupWatch struct {
 }
 
 // observe records a reply to INFO. The argument listed is the number of Redis replicas in the
-// reply, and info is its text, which may be empty.
+// reply. The argument info is the text of the reply, and may be empty.
 func (w *backupWatch) observe(listed int, info string, at time.Duration) {
 	state := redisnode.ParseReplication(info)
 	if !w.connected {
@@ -29,7 +29,12 @@ func (w *backupWatch) observe(listed int, info string, at time.Duration) {
 	w.readAt = at
 }
 
-// withoutBackups returns details with only the Redis replicas that stay.
+// withoutBackups returns details with no Redis replicas if the listed ones look like backups: none
+// has acknowledged anything, and they have been listed for less than maxBackupTime.
+//
+// The test of the time is not enough without w.connected. While a real Redis replica acknowledges
+// data, observe keeps setting connectedAt to readAt, so the time test always passes. That Redis
+// replica would be hidden forever, and would cause no warning.
 func (w backupWatch) withoutBackups(details redisnode.ServerInfo) redisnode.ServerInfo {
 	if w.connected && w.readAt-w.connectedAt < maxBackupTime {
 		details.Replicas = 0

@@ -4,9 +4,10 @@
 // over or had its clock stepped. Nor does it count if the node is not independent of the others.
 //
 // Each node has a [Guard]. Package member decides when to send a batch and passes it to
-// [Guard.Run], which executes it and voids the replies that are no votes. The member also reports
-// what happens to the connection, and asks for handshakes. The guard has no queue and retries no
-// failed connection. A [Group] compares the nodes with each other.
+// [Guard.Run]. Run executes the batch, and voids each reply that must not count as a vote: it
+// replaces the reply with an error. Package member also reports what happens to the connection, and
+// asks for handshakes. The guard has no queue and retries no failed connection. A [Group] compares
+// the nodes with each other.
 //
 // Each component owns its state, and uses only those below it:
 //
@@ -35,10 +36,11 @@
 //   - A refusal is an error that says why a reachable node does not vote.
 //   - A node's servers are its primary and its Redis replicas. A primary has its majority while
 //     more than half of those servers, including itself, are connected.
-//   - A stop is the time in which a node does not vote because its primary lacks that majority.
+//   - A stop is a period during which a node does not vote because its primary lacks that majority.
 //   - A plain address is the address of a node that uses neither Sentinel nor Redis Cluster.
+//   - An address has left a primary if a new connection to the address reaches another primary.
 //   - A guarded call asks for a vote. It counts only if the node has the expected dataset.
-//   - A void call has set its key, but is no vote.
+//   - A void call is a call that has set its key on the node, but does not count as a vote.
 //
 // # Tests
 //
@@ -59,8 +61,8 @@
 //
 //	make mutants ARGS="-tests quorum/internal/guard/run.go"
 //
-// The package's own tests use a Guard directly, on nodes in memory. They cover rare scenes: the
-// read-only client of the command, Redis users without INFO, proxies and forks of Redis, and events
-// between two requests of a handshake. They run most statements, but many safety rules can be
-// removed without failing them.
+// The package's own tests use a Guard directly, on nodes in memory. They cover rare cases: the
+// read-only client of the quorumlock command, Redis users without INFO, proxies and forks of Redis,
+// and events between two requests of a handshake. These tests run most statements, but many safety
+// rules can be removed without failing any of them.
 package guard
