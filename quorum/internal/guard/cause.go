@@ -25,18 +25,21 @@ func (g *Guard) causeOf(
 	case state.PreviousIdentity == g.lastID:
 		return redisnode.Failover
 	}
-	// A server that was promoted on Monday and flushed on Friday still shows its previous identity.
-	// A client that starts on Friday cannot tell whether the promotion or the flush has started the
-	// quarantine.
+	// This server was promoted, but not from the dataset that this client last saw. The promotion
+	// may be long past. Suppose that a server is promoted on Monday and flushed on Friday. Its INFO
+	// still shows the ID of its former primary. A client that starts on Friday cannot tell whether
+	// the promotion or the flush has started the quarantine.
 	return redisnode.FailoverOrNewData
 }
 
-// forgetOldCause resets the cause to NewData if a vote shows a later quarantine than this client's
-// last admission did. That happens if the node was flushed, and another client admitted it first.
-// The stored cause then belongs to the earlier quarantine.
+// forgetOldCause resets the stored cause to NewData if the reply to a vote request shows a newer
+// quarantine than this client's last admission did. Suppose that a node fails over at 02:00. At
+// 03:00 the node is flushed, and another client admits it first. Without the reset, this client
+// would blame the failover for the quarantine of 03:00.
 //
-// The quarantine also restarts when a client reaches the new primary late after a failover. The
-// other clients cannot tell that from a flush, so their texts then no longer name the failover.
+// The reset can also drop a correct cause. After a failover, a client that reaches the new primary
+// later than the other clients can restart the quarantine. To the other clients, that looks like a
+// flush, so their messages stop naming the failover.
 func (g *Guard) forgetOldCause(vote script.Reply) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -45,9 +48,10 @@ func (g *Guard) forgetOldCause(vote script.Reply) {
 	}
 }
 
-// withCause returns err. If err is a *WaitError, withCause adds the cause of the quarantine. It
-// also notes whether the guard identifies the dataset by its run ID, because behind a proxy that ID
-// can change without a restart.
+// withCause returns err. If err is a *WaitError, withCause adds the cause of the quarantine.
+//
+// If the guard identifies the dataset by its run ID, withCause makes the error's text say so.
+// Behind a proxy, the run ID can change without a restart, so the stated cause may be wrong.
 func (g *Guard) withCause(err error) error {
 	if wait, ok := err.(*WaitError); ok {
 		g.mu.Lock()

@@ -18,22 +18,23 @@ import (
 // own monotonic clock. The node is then quarantined for MaxTTL, and ql:node records this for all
 // clients.
 //
-// If most nodes seem to have stepped together, the client assumes that its own clock has stopped,
-// as it does while a machine is suspended or a container is frozen. The nodes then keep voting, and
-// the step is subtracted from the validity of this client's locks.
+// If most nodes seem to have stepped together, the client assumes that its own clock was paused, as
+// happens while a machine is suspended or a container is frozen. The nodes then keep voting. The
+// client shortens the validity of its locks by the time that its clock has missed.
 //
 // That assumption is not safe if the nodes' clocks really did jump. The keys have then expired
 // early and no quarantine starts, so a rival can take a lock before its holder notices. A client
-// with a single node makes the assumption for every step. The guarantees exclude such a jump.
+// with a single node makes the assumption for every step. docs/guarantees.md lists this limit.
 //
-// A step is noticed only when a client that has sampled the node's clock before contacts the node
-// again.
+// A client needs a sample from before a step and a sample from after it. So a new client notices no
+// earlier step, and any other client notices a step only when it next contacts the node.
 
 var errClockStepped = errors.New("its clock was stepped")
 
-// maxAttributionWait is how long the clock watch waits for silent nodes before it attributes a step
-// to one node. After this machine was suspended, all nodes show the step, but their connections
-// recover one by one. A failing node recovers only with its next probe.
+// maxAttributionWait is how long the clock watch waits for the other nodes to answer, before it
+// blames a step on the node that showed it. After this machine was suspended, all nodes show the
+// step, but their connections recover one by one. The client retries a failing node only at
+// intervals of up to ProbeInterval, so the wait covers several of them.
 const maxAttributionWait = 4 * redisnode.ProbeInterval
 
 // A clockWatch decides whether a step happened on a node's clock or on the local one.
@@ -51,9 +52,12 @@ type clockWatch struct {
 // attributeStep decides whose clock caused the step that g has detected. It first takes a new
 // sample of every other node's clock, because a sample from before the step cannot show the step.
 //
-// wallShift is how far the local wall clock has moved against the monotonic clock. A shift does not
-// prove that only the local clock stepped, because the node may run on this machine. The argument
-// limit is the largest step that is ignored; see vote.StepLimit.
+// The argument limit is the largest step that is ignored; see vote.StepLimit.
+//
+// wallShift is how far the local wall clock has moved against the monotonic clock. attributeStep
+// only passes that value on, and does not take it as proof that the node's clock is steady. The
+// node may run on this machine, and a step of the local wall clock is then a step of the node's
+// too.
 func (w *clockWatch) attributeStep(g *Guard, wallShift, limit time.Duration) {
 	select {
 	case w.busy <- struct{}{}:
@@ -111,9 +115,10 @@ func (w *clockWatch) sampleOthers(except *Guard) {
 	}
 }
 
-// countSteps counts the nodes that recently showed a step of this size. Any other node counts as
-// silent if its last sample was taken before the step was detected. The argument at is the time of
-// that detection.
+// countSteps returns two counts. The result same counts the nodes that recently showed a step of
+// this size. The result silent counts the other nodes that may still show the step, because their
+// last sample was taken before the step was detected. The argument at is the time of that
+// detection.
 func (w *clockWatch) countSteps(
 	step time.Duration, at clock.Reading, limit time.Duration,
 ) (same, silent int) {
@@ -144,18 +149,19 @@ func (w *clockWatch) attributeToNode(g *Guard, step time.Duration) {
 // attributeToLocal handles a step that most nodes show. The local clocks were paused, so the nodes
 // keep voting.
 //
-// OnLocalClockStep gets only the part of the step that the local wall clock missed. Suppose that
-// the machine was suspended for 15 s, and that its wall clock has caught up. The validity of each
-// lock has then already fallen by 15 s. Given the whole step, the callback would subtract that time
-// again.
+// The callback OnLocalClockStep shortens the validity of each held lock. It gets only the part of
+// the step by which the local wall clock has not advanced. Suppose that the machine was suspended
+// for 15 s, and that its wall clock has advanced by those 15 s. The validity of each lock has then
+// already fallen by 15 s. Given the whole step, the callback would subtract that time again.
 func (w *clockWatch) attributeToLocal(step, wallShift, limit time.Duration) {
 	w.localStep = step
 	w.localStepAt = w.now().Mono
 	for _, g := range w.guards {
 		g.clock.clearStep(step, limit, math.MaxInt64)
 	}
-	// The drift allowance of the locks covers a remainder within the limit. The callback would log
-	// a needless warning, and could discard the rounds that are in flight.
+	// Skip the callback if the missed time is within the limit, because each lock's validity
+	// already allows for that much clock drift. The callback would log a needless warning, and
+	// could discard the rounds that are in flight.
 	if missed := step - wallShift; missed.Abs() > limit && w.settings.OnLocalClockStep != nil {
 		w.settings.OnLocalClockStep(missed)
 	}

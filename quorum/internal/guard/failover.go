@@ -9,13 +9,15 @@ import (
 
 // This file deals with a primary that keeps running after a failover. See also admit.lua.
 
-// isReplacedPrimary reports whether an admission reached the old primary that the guard's current
-// dataset has replaced, and whether that old primary lacks its majority. If both are true, the
-// guard does not store the old primary's dataset. Called with g.mu held.
+// isReplacedPrimary reports whether an admission has reached the old primary of a failover, and
+// that server lacks its majority. The old primary is the server that the guard's current primary
+// has replaced. If the result is true, the caller does not store the old primary's dataset. Called
+// with g.mu held.
 //
 // Suppose that B replaces A at 03:00, and that a connection pool keeps a connection to A. A request
-// reaches A at 03:05, and the next request reaches B. If the guard stored A's dataset, it would
-// restart B's quarantine each time that a request reached B again; see isOlderDataset.
+// reaches A at 03:05, and the next request reaches B. If the guard had stored A's dataset, it would
+// assume that the address has moved back to B, and would restart B's quarantine; see
+// isOlderDataset. That would happen again after each request that reaches A.
 //
 // If A has its majority again, the failover was undone, and A is admitted as usual.
 func (g *Guard) isReplacedPrimary(state redisnode.Replication, reply script.Reply) bool {
@@ -35,9 +37,9 @@ func (g *Guard) overlap() time.Duration {
 }
 
 // minReplicasWarning returns a warning if Sentinel or a Redis Cluster can promote a Redis replica,
-// and min-replicas-to-write is not set. Nothing would then stop the writes on the old primary. A
-// node behind a plain address gets no warning, because only the operator knows whether it needs the
-// setting. Called with g.mu held.
+// and min-replicas-to-write is not set. Without that setting, the old primary keeps accepting
+// writes after a promotion. A node behind a plain address gets no warning, because only the
+// operator knows whether that node needs the setting. Called with g.mu held.
 func (g *Guard) minReplicasWarning(server serverState) string {
 	details := server.backups.withoutBackups(server.details)
 	redialer, ok := g.node.(redisnode.Redialer)

@@ -40,8 +40,10 @@ func (l *link) Exec(ctx context.Context, batch *redisnode.Batch) (err error) {
 	}
 	if err = redisnode.AsTimeout(err); err == nil {
 		stepped := l.clock.sample(batch, batch.Sent, l.now(), redisnode.IsTestServer(l.node))
-		// Stepped stays set if the batch is sent again after a broken connection. The clock watch
-		// may have cleared the step by then, so the second reply would not show the step.
+		// Never clear batch.Stepped here. Suppose that a reply shows a clock step, and that the
+		// batch is sent again because a connection breaks. Meanwhile the clock watch attributes the
+		// step to the local clocks and clears it, so the second reply shows no step. If the flag
+		// were overwritten, the batch's votes would count despite the step.
 		batch.Stepped = batch.Stepped || stepped
 		for i := range batch.Calls {
 			if batch.Calls[i].Err != nil {
@@ -55,8 +57,9 @@ func (l *link) Exec(ctx context.Context, batch *redisnode.Batch) (err error) {
 // SawErrorReply reports whether any call has failed on the node since the previous SawErrorReply.
 func (l *link) SawErrorReply() bool { return l.errorReply.Swap(false) }
 
-// execNoInfo executes a batch on a node that refuses INFO. It replaces the key ql:node with
-// ql:noinfo, and makes up the reply to INFO.
+// execNoInfo executes a batch on a node that refuses INFO. Each call uses the fallback key
+// ql:noinfo in place of ql:node. execNoInfo sends no INFO, and stores the fixed text noInfoReply as
+// the reply to INFO.
 func (l *link) execNoInfo(ctx context.Context, batch *redisnode.Batch) error {
 	part, key := *batch, l.commands.Keys.NoInfo()
 	part.Calls = slices.Clone(batch.Calls)

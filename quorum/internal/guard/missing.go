@@ -82,8 +82,9 @@ func (e *missingReplicasError) Error() string {
 		cause, e.obstacle, afterRemoval)
 }
 
-// withOutlook returns the given refusal of an admission. If the refusal is about missing Redis
-// replicas, withOutlook first adds when the stop will end, or why it will not end by itself.
+// withOutlook adds a forecast to a refusal about missing Redis replicas, and returns the result.
+// The forecast says when the stop will end, or why the stop will not end by itself. Any other
+// refusal is returned unchanged.
 func (g *Guard) withOutlook(ctx context.Context, refusal error) error {
 	stop, ok := refusal.(*missingReplicasError)
 	if !ok {

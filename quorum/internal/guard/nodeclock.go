@@ -22,9 +22,12 @@ type nodeClock struct {
 	beforeStep time.Duration // the time of the sample before that, by the local monotonic clock
 }
 
-// sample reads the node's time from the first reply in the batch that contains a time. It reports
-// whether the node's clock was stepped, now or within the largest MaxTTL. It never reports a step
-// for a test server: a test may set the clock of miniredis, and no key expires by that clock.
+// sample reads the node's time from the first reply in the batch that contains a time. It returns
+// true if that reply shows a step of the node's clock, or if an earlier step was detected less than
+// the largest MaxTTL ago.
+//
+// For a test server, sample always returns false. A test may set the clock of miniredis, but that
+// is harmless, because miniredis does not use that clock to expire keys.
 func (c *nodeClock) sample(
 	batch *redisnode.Batch, sent, received clock.Reading, testServer bool,
 ) (stepped bool) {
@@ -104,23 +107,26 @@ func (c *nodeClock) matchesStep(step, limit time.Duration) bool {
 	return vote.Together([]time.Duration{c.step}, step, limit) == 1
 }
 
-// compareStep returns two results. same is true if the node showed a step of this size within the
-// largest MaxTTL. silent is true if the node's last sample was taken before the given time.
+// compareStep returns two results. The result same is true if the node showed a step of this size
+// less than the largest MaxTTL ago. The result silent is true if the node's last sample was taken
+// before the given time.
 //
-// An older step does not count. Suppose that two of three nodes each gain an hour, one on Monday
-// and one on Friday. If Monday's step counted, the client would take Friday's step for a pause of
-// the local clocks, and would start no quarantine.
+// An older step does not count. Suppose that the clock of one of three nodes jumps by an hour on
+// Monday, and the clock of a second node does so on Friday. If Monday's step still counted, a
+// majority would show the same step on Friday. The client would take that for a pause of the local
+// clocks, and would not quarantine the second node.
 func (c *nodeClock) compareStep(step, limit time.Duration, at clock.Reading) (same, silent bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.left(c.now()) > 0 && c.matchesStep(step, limit), c.skew.Known && c.skew.At < at.Mono
 }
 
-// clearStep forgets the node's last step if it has this size, and reports whether it did.
+// clearStep forgets the node's last step if it has this size, and reports whether it did. The
+// caller has attributed a step of this size to the local clocks, and the last argument says when.
 //
-// The argument before is the time when a step of the local clocks was detected. If the node has
-// answered since then without showing a step, the node's own clock has stepped later. clearStep
-// keeps such a step.
+// clearStep keeps a step that happened after that time. Suppose that a pause of the local clocks is
+// detected at 03:00. The node answers at 03:05 without a step, and shows a step of the same size at
+// 03:10. The pause cannot explain that step, so the node needs its quarantine.
 func (c *nodeClock) clearStep(step, limit, before time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
