@@ -113,13 +113,14 @@ func (t TickStatus) IsUntried() bool { return t.Owed && t.Replica == "" }
 // IsInterrupted reports whether a run of the tick has begun, and the tick is open again.
 func (t TickStatus) IsInterrupted() bool { return t.Status == StatusOpen && t.Replica != "" }
 
-// ErrInterrupted is the error of a run that was stopped while its work was still wanted. The stored
-// error of such a run begins with this text. The text is part of the stored format, because nothing
-// else marks such a run.
+// ErrInterrupted is the error of a run that was stopped early, as by a shutdown, although no
+// operator had canceled the run. The stored error of an interrupted run begins with this text. Do
+// not change the text: nothing else on the nodes marks the run as interrupted.
 var ErrInterrupted = errors.New("the run was interrupted")
 
-// WasCutShort reports whether the tick has failed or is lost because its run was interrupted, as by
-// a deploy or a crash. Its work may be partly done. Unlike with IsInterrupted, no attempt follows.
+// WasCutShort reports whether a deploy, a crash or the like interrupted the tick's run, and left
+// the tick failed or lost. The run's work may be partly done, and no further attempt follows. For a
+// tick that does get a further attempt, see IsInterrupted.
 func (t TickStatus) WasCutShort() bool {
 	if t.Status == StatusLost {
 		return t.Replica != ""

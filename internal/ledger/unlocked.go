@@ -9,13 +9,13 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// UnlockedSuffix precedes ClaimSuffix in the owner token of a claim whose run takes no run lock,
-// but stores a result.
+// UnlockedSuffix marks the owner tokens of a job whose runs take no run lock, but store results. It
+// precedes ClaimSuffix. Every claim of the job has the suffix, even a claim that starts no run.
 //
-// A run that takes the run lock promises a result through the state of its tick record (see
-// script.PromisesResult). A run without the lock must not use such a state, because earlier
-// versions expect a run lock with that state. They would find no lock, and report the run as lost
-// at once.
+// Other jobs commit the state script.StateOnce or script.StateTry to say that a result will follow.
+// A run without a run lock must not use those states, because earlier releases expect a run lock
+// with them. A replica of an earlier release would find no lock, and report the run as lost at
+// once.
 const UnlockedSuffix = ".u"
 
 // An UnlockedRun is a run that holds no run lock.
@@ -24,12 +24,15 @@ type UnlockedRun struct {
 	Token uint64
 }
 
-// UnlockedRuns returns the runs with UnlockedSuffix that a majority of the nodes has recorded, and
-// for which no node has a result, oldest first.
+// UnlockedRuns returns the unfinished runs whose owner token has UnlockedSuffix, oldest first. A
+// run is unfinished if its record is on a majority of the nodes, and no node has its result.
 func (r Snapshot) UnlockedRuns() (runs []UnlockedRun) {
 	nodes := make(map[UnlockedRun]int)
 	for _, j := range r.nodes {
 		for _, t := range ticksOf(j) {
+			// Only StateRun stands for a run. A tick that was committed as missed has the suffix
+			// too, and has no result. Without the check of the state, a scan could report that tick
+			// as a lost run.
 			if t.Record.State != script.StateRun || !isUnlocked(t.Record.Owner) || r.hasResult(t.At) {
 				continue
 			}

@@ -13,8 +13,9 @@ import (
 // nodes. The list shows only that those times were scheduled, and why the ticks wait. The records
 // decide whether a tick may run.
 
-// Waiting returns the ticks that a majority lists as waiting for a catch-up run, and has not
-// pruned, oldest first. A replica may have handled some of them since.
+// Waiting returns the ticks that wait for a catch-up run, oldest first. A tick counts if a majority
+// of the nodes lists it, unless the tick has been pruned. The lists can be outdated, so a replica
+// may already have handled some of the ticks.
 func (r Snapshot) Waiting() []time.Time {
 	return r.listed(waitingOf, vote.Majority(len(r.nodes)))
 }
@@ -31,8 +32,10 @@ func (r Snapshot) WaitingForRun() []time.Time {
 
 func waitingForRunOf(j *script.Job) []int64 { return j.WaitingForRun }
 
-// listed returns the ticks that at least the needed number of nodes have in the list that listOf
-// selects, oldest first. It omits pruned ticks, which may have run without leaving a record.
+// listed returns the ticks that enough nodes list as waiting, oldest first. The argument listOf
+// picks one of a node's two waiting lists, and the argument needed is the minimum number of nodes.
+//
+// A pruned tick is omitted. It may have run, and its record would be gone.
 func (r Snapshot) listed(listOf func(*script.Job) []int64, needed int) (ticks []time.Time) {
 	nodes, pruned := make(map[int64]int), r.majority(prunedUpTo)
 	for _, j := range r.nodes {
@@ -57,12 +60,13 @@ func (r Snapshot) ListsWaiting() bool {
 	})
 }
 
-// stillWaiting returns the listed ticks that no replica has taken or reported as lost. A tick stays
-// in the stored list for a while after it was taken or reported.
+// stillWaiting filters a stored list of waiting ticks. It removes each tick that a replica has
+// taken or reported as lost, because the nodes keep such a tick in the list for a while.
 //
-// stillWaiting also omits ticks whose records the nodes may have left out of their replies. If a
-// read of the newest ticks goes back only to 08:30, it cannot show whether the tick of 08:00 has
-// run. That tick is omitted, unless the read has also asked for 08:00.
+// stillWaiting also removes a tick unless the replies of a majority cover the tick's time. Suppose
+// that the caller has read only the newest ticks, back to 08:30, and has not asked for 08:00. The
+// replies then cannot show whether the tick of 08:00 has run, so that tick must not be shown as
+// waiting.
 func (m *merger) stillWaiting(listed []time.Time) []time.Time {
 	return slices.DeleteFunc(listed, func(at time.Time) bool {
 		ms, covering := at.UnixMilli(), 0
@@ -76,12 +80,12 @@ func (m *merger) stillWaiting(listed []time.Time) []time.Time {
 	})
 }
 
-// mayHaveStarted reports whether a node has a record of the tick, and that node would be a majority
-// together with the nodes that were not read.
+// mayHaveStarted reports whether some node has a record of the tick, while too few nodes were read
+// to show whether the commit succeeded. The tick's status is then StatusUnknown.
 //
-// A queued tick stays in the stored list for a while after it has started. Suppose that its record
-// is on two nodes, and that one of them is silent. Without this check, the history would show the
-// running tick as queued.
+// Suppose that the tick of 08:00 waits for the previous run, and then starts with records on nodes
+// A and B. The nodes still list the tick as waiting for a while. If B is silent, the history has
+// only the record on A. Without this check, the history would show the running tick as queued.
 func (m *merger) mayHaveStarted(tick TickStatus) bool {
 	return tick.Status == StatusUnknown && slices.ContainsFunc(m.nodes, func(n nodeHistory) bool {
 		return n.ticks[tick.At.UnixMilli()].Record.Owner != ""

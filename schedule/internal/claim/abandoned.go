@@ -6,12 +6,13 @@ import (
 	"time"
 )
 
-// Abandoned holds the owner tokens of claims that did not start their tick, although their commit
-// may have succeeded. This replica ignores tick records with those tokens.
+// Abandoned holds the owner tokens of this replica's claims that did not start their tick, although
+// their commit may have succeeded. This replica ignores tick records with those tokens.
 //
-// Suppose that all nodes store the commit of 03:00, but their replies are lost. Every other replica
-// finds the tick taken. If this replica respected its own record too, no replica would run the
-// tick.
+// Suppose that all nodes store this replica's commit of 03:00, but their replies are lost. This
+// replica must not start the run without those replies, so it claims the tick again. Every other
+// replica sees the record, and gives up. If this replica also gave up on seeing the record, no
+// replica would run the tick.
 //
 // All Claimers of a Scheduler or Locker share one Abandoned, so that the tokens outlive a job that
 // is removed and added again. The zero value is empty.

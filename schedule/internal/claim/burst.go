@@ -11,10 +11,12 @@ import (
 )
 
 // When many jobs are due at the same time, each replica claims only a few at once, in its own
-// random order. A replica raises that number as long as its claims do not collide with those of
-// other replicas. If all replicas claimed all jobs at once, or in the same order, votes would split
-// and the nodes could not answer in time. In a test without these limits, three replicas ran only
-// 30 of 5,000 jobs.
+// random order. The replica allows more claims at once as long as its claims do not collide with
+// the claims of other replicas.
+//
+// If all replicas claimed all jobs at once, or in the same order, votes would split and the nodes
+// could not answer in time. In a test without this throttling, three replicas ran only 30 of 5,000
+// jobs.
 
 // The initial and the maximum number of concurrent claims.
 const (
@@ -29,8 +31,11 @@ type Window struct {
 }
 
 // NewWindow returns the limit on concurrent claims that all Claimers of a Scheduler or Locker
-// share. The limit stops growing when requests begin to queue at the nodes, long before they time
-// out. Otherwise that queue could grow until a frequent job missed its tick.
+// share.
+//
+// The limit stops growing when replies become slower, long before requests time out. Slower replies
+// mean that requests queue at the nodes. If the limit kept growing, the claim of a frequent job
+// could wait in that queue until the job's tick was missed.
 func NewWindow(nodeTimeout time.Duration) *Window {
 	slack := min(nodeTimeout, redlock.DefaultMinorityWait) / 8
 	return &Window{Window: window.New(initialClaims, maxClaims, slack)}
@@ -44,9 +49,9 @@ func (r result) feedback() window.Result {
 	case r.grant != nil, errors.Is(r.err, ErrTickTaken):
 		return window.Succeeded
 	case r.final, r.wait > 0, r.cutOff:
-		// Such a try says nothing about the load on the nodes. For example, a try is cut off if its
-		// tick has 150 ms left and the nodes need 300 ms. If that timeout halved the Window, the
-		// next ticks would queue for no reason.
+		// These tries say nothing about the load on the nodes. For example, cutOff is set if the
+		// tick had only 150 ms left, and the nodes are known to need 300 ms. That try is bound to
+		// time out. If the timeout halved the Window, the next ticks would queue for no reason.
 		return window.Neutral
 	case errors.As(r.err, &round) && quorum.FailedBySilence(round.Errs, round.Nodes):
 		return window.TimedOut
@@ -60,13 +65,14 @@ func (r result) feedback() window.Result {
 // process share the same CPUs.
 var arrivals atomic.Uint64
 
-// awaitBurst delays the first claims until all ticks that are due at the same time have arrived.
-// Thousands of ticks mean thousands of runnable goroutines. The nodes' replies would wait behind
-// those goroutines until the nodes counted as failed.
+// awaitBurst delays a claim's first try while many other ticks are still entering AwaitTurn or
+// Claim. Suppose that thousands of ticks are due at 03:00, each in its own goroutine. If the first
+// claims were sent at once, their replies would have to wait for a CPU behind those goroutines. The
+// requests would time out, although the nodes are healthy.
 //
-// awaitBurst yields the processor repeatedly, as long as more than initialClaims ticks arrive
-// during each yield. It waits for at most a quarter of the time until the deadline. A single tick
-// does not wait. The argument yield is runtime.Gosched, except in tests.
+// awaitBurst yields the processor repeatedly, as long as the counter arrivals grows by more than
+// initialClaims during each yield. So a single tick does not wait. The wait takes at most a quarter
+// of the time until the deadline. The argument yield is runtime.Gosched, except in tests.
 func awaitBurst(deadline time.Time, yield func()) {
 	end := time.Now().Add(min(time.Until(deadline)/4, maxBurstWait))
 	for last := arrivals.Load(); time.Now().Before(end); {

@@ -10,7 +10,7 @@ import (
 )
 
 // Causes remembers why this replica last failed to start ticks of a job. A cause only explains a
-// missed tick, so it does not matter if concurrent calls lose a note.
+// missed tick to the operator, so it does no harm if one of two concurrent updates is lost.
 //
 // The report of a missed tick names a cause only if the reporting replica has itself tried to start
 // the tick. Causes never stores the error of a job's Source, because that error may hold secrets.
@@ -33,8 +33,9 @@ type causeNote struct {
 // Note records why a try to start the tick with the given scheduled time has failed.
 func (c *Causes) Note(at time.Time, cause ledger.Cause) {
 	span := ledger.CauseSpan{Cause: cause, First: at.UnixMilli(), Last: at.UnixMilli()}
-	// Failures at 03:00 and 03:01 with the same cause form one span. If 03:02 runs and 03:03 fails
-	// again, a new span begins.
+	// A span is a range of ticks that failed in a row for one cause. If 03:00 and 03:01 fail with
+	// the same cause, the second failure extends the span. If 03:02 then runs, Decided marks the
+	// span as ended, and a failure of 03:03 begins a new span.
 	if old := c.latest.Load(); old != nil && old.Cause == cause && !old.ended {
 		span.First = min(span.First, old.First)
 		span.Last = max(span.Last, old.Last)
