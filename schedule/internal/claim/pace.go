@@ -9,9 +9,9 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// paceMemory is how long faster rounds cannot replace a slow round in a pace. Suppose that a round
-// takes 700 ms at 03:00:00, and that the nodes then recover. Claim locks keep their longer TTL
-// until about 03:01:00.
+// paceMemory is how long a pace remembers a slow round, even if later rounds are faster. Suppose
+// that a round takes 700 ms at 03:00:00, and that the nodes then recover. Claim locks keep the
+// longer TTL that this round calls for until about 03:01:00.
 const paceMemory = time.Minute
 
 // A pace remembers how long one round of a claim took. The zero value is ready to use.
@@ -40,13 +40,15 @@ func (p *pace) replace(took time.Duration) {
 	p.at = time.Now()
 }
 
-// round returns how long the next round may take.
+// round returns how long the next round may take. This estimate sets the TTL of claim locks.
 //
-// After paceMemory, the result is at most the nodes' present round-trip time. Suppose that a round
-// of an hourly job takes 700 ms at 03:00. If the nodes are still that slow at 04:00, the result is
-// still 700 ms. Otherwise the first claim lock of each tick would expire too soon. If the nodes
-// have recovered, the result is their present round-trip time. Otherwise a replica that died with
-// the claim lock would block the job for too long.
+// A remembered round that is older than paceMemory is capped at the nodes' present round-trip time.
+// Suppose that a round of an hourly job takes 700 ms at 03:00, and that the next claim is at 04:00:
+//
+//   - If the nodes are still that slow, the result is still 700 ms. If the old round were simply
+//     forgotten, the first claim lock of each tick would expire too soon.
+//   - If the nodes have recovered, the result is their present round-trip time. With 700 ms, the
+//     TTL would be needlessly long, and a replica that died with the lock would block the job.
 func (p *pace) round(engine *quorum.Engine) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -68,25 +70,28 @@ func (c *Claimer) acquire(ctx context.Context, request quorum.Claim) quorum.Outc
 	out := c.Access.Engine.Acquire(ctx, request)
 	took := time.Since(sentAt)
 	round := took - out.Waited
-	// A claim also counts as decided if a majority voted, but the second round, which raises the
+	// Record the round if the lock was won or found held, and also if RaiseFailed is set.
+	// RaiseFailed means that a majority granted the lock, but that a second round, which raises the
 	// fencing token, failed. Suppose that a round takes 1.2 s. A claim lock of 1 s then expires
-	// before the second round arrives. Unless that slow round lengthens the TTL, every further try
-	// fails in the same way.
+	// before the second round arrives. Unless the slow round is recorded, the TTL stays at 1 s, and
+	// every further try fails in the same way.
 	decided := out.Verdict == vote.Won || out.Verdict == vote.Held || out.RaiseFailed
 	if decided || out.Verdict == vote.Split {
 		c.Window.latest.replace(round)
 	}
 	if decided {
-		// Unlike round, took includes any wait for nodes beyond the majority. Only a claim's first
-		// round has such a wait, so a TTL of 2*took is enough. The TTL is roundsPerTTL times the
-		// recorded value, hence the division.
+		// The next TTL is roundsPerTTL times the recorded value, so the second term makes that TTL
+		// at least twice the time that Acquire took. That time can be much longer than a round,
+		// because it includes any wait for nodes beyond the majority. Twice is enough, because only
+		// the first round of a claim has such a wait.
 		c.pace.record(max(round, 2*took/roundsPerTTL))
 	}
 	return out
 }
 
-// recordSlowCommit lengthens the next claim locks after a failed commit. The claim lock may have
-// expired too soon, so the whole time since the claim began counts as one round.
+// recordSlowCommit lengthens the TTL of the next claim locks after a failed commit, because the
+// claim lock may have expired too soon. The TTL is a multiple of the slowest recent round. So
+// recordSlowCommit records the whole time since the claim began as if it were one round.
 func (c *Claimer) recordSlowCommit(out quorum.Outcome) {
 	c.pace.record(c.Access.Clock.Now().Since(out.Started))
 }

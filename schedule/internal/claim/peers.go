@@ -13,11 +13,12 @@ import (
 const maxPeers = 16
 
 // peers tracks the replicas that have recently won ticks of a job. For each tick, all replicas rank
-// themselves and their peers in the same order (rendezvous hashing), and the first one gets a head
-// start. Votes then rarely split, and the other replicas find the tick taken in one round.
+// themselves and their peers in the same order (rendezvous hashing). The replica that ranks first
+// gets a head start. Votes then rarely split, and the other replicas find the tick taken in one
+// round.
 //
-// The ranking is only a hint: every replica still claims every tick, and the nodes decide. It
-// applies only while the roster lists no peers for the job. The zero value has no peers.
+// The ranking is only a hint: every replica still claims every tick, and the nodes decide. Claim
+// uses the ranking only while the roster lists no peers for the job. The zero value has no peers.
 type peers struct {
 	mu         sync.Mutex // guards identities
 	identities []string   // the most recent winner is last

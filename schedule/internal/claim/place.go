@@ -8,14 +8,16 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 )
 
-// A place is a time that orders a job's ticks in the queue for slots. The earliest is served first.
+// A place is a job's position in the queue for slots. The position is a time, and the job with the
+// earliest time gets the next slot.
 //
-// A tick's place is normally its scheduled time. But if an hourly job got no slot at 01:05 and
-// 02:05, its tick of 03:05 has the place 01:05. Under overload, the jobs therefore take turns.
-// Otherwise the jobs with the largest offsets from WithSpread would always come last, and miss
-// every tick.
+// The time is normally the scheduled time of the waiting tick. But if an hourly job got no slot at
+// 01:05 and 02:05, its tick of 03:05 queues with the time 01:05. Under overload, the jobs therefore
+// take turns. Without this rule, a job that WithSpread has moved to the end of the hour would
+// always queue behind the other hourly jobs, and miss every tick.
 //
-// All replicas see the same ticks taken, so their queues have about the same order.
+// Each replica has its own queue. The queues have about the same order, because all replicas see
+// which ticks were taken.
 type place struct {
 	mu       sync.Mutex // guards the fields below
 	since    time.Time  // the oldest tick after the last one that was taken; zero if there is none

@@ -10,8 +10,8 @@ import (
 )
 
 // A Recorder writes a job's history to the nodes: the job's schedule and, through a Grant, the
-// results of the job's runs. If NewRecorder gets a history of 0, the Recorder writes only the
-// schedule.
+// results of the job's runs. For a job that keeps no history, the Recorder writes only the
+// schedule; pass 0 as the argument history of NewRecorder.
 type Recorder struct {
 	engine  *quorum.Engine
 	job     string
@@ -24,9 +24,10 @@ const (
 	DefaultHistory = 20
 	// minHistory is the number of ticks that the nodes always keep, because claims need them.
 	minHistory = 8
-	// minRetention is how long the nodes keep a tick at least, unless that would take more than
-	// ledger.MaxTicks ticks. A scan needs this time to find a missed tick, because the miss cannot
-	// be detected once the nodes have pruned the ticks that follow it.
+	// minRetention is the time that the stored ticks of a frequent job should span. NewRecorder
+	// raises the number of stored ticks to fit, but not beyond ledger.MaxTicks. A scan needs this
+	// time to find a missed tick. Once the nodes have pruned a later tick, a scan can no longer
+	// detect that the earlier tick was missed.
 	minRetention = 20 * time.Second
 )
 
@@ -62,8 +63,8 @@ func (r *Recorder) Description() string { return r.stored.Description }
 // History returns how many ticks the nodes keep.
 func (r *Recorder) History() int { return r.stored.Keep }
 
-// Announce sends the job's schedule to the nodes. It does not block. It overwrites the fields Job,
-// Schedule and Unlisted of w.
+// Announce sends the job's schedule to the nodes. It does not block. The caller need not set w.Job,
+// w.Schedule or w.Unlisted, because Announce fills in these fields.
 func (r *Recorder) Announce(w quorum.Announcement) (sent <-chan struct{}) {
 	w.Job = r.job
 	w.Schedule = r.stored
@@ -71,9 +72,10 @@ func (r *Recorder) Announce(w quorum.Announcement) (sent <-chan struct{}) {
 	return r.engine.Jobs().Announce(w)
 }
 
-// CopyResults sends each run result that some node lacks to all nodes. It does so only while a node
-// is joining, because a replica with the previous list of nodes stores its results only on the old
-// nodes. CopyResults does not block.
+// CopyResults sends each run result that some node lacks to all nodes. It does not block.
+//
+// CopyResults acts only while nodes are being added; see quorum.Engine.Joining. During that change,
+// some replicas still have the previous list of nodes, and store no results on the added nodes.
 func (r *Recorder) CopyResults(read ledger.Snapshot) {
 	if !r.KeepsResults() || r.engine.Joining() == 0 {
 		return
