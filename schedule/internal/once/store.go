@@ -11,8 +11,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
-// storeTimeout limits a call of the Store that runs no job. For a transaction that runs a job, it
-// limits only the time until the job's function is called.
+// storeTimeout limits each call of the Store. If the call is a transaction that runs a job, the
+// limit applies only until the job's function is called.
 const storeTimeout = 10 * time.Second
 
 var (
@@ -128,8 +128,9 @@ func transact(
 	defer timer.Stop()
 	var began atomic.Bool // a Store may call work on another goroutine, and return before it
 	err = store.Advance(ctx, job, from, to, func(ctx context.Context) error {
-		// A Store may repeat its transaction, as after a serialization failure. The first call has
-		// then stopped the timer, which must not look like a timeout.
+		// Only the first call of this function checks the timer. A Store may repeat its
+		// transaction, as after a serialization failure. The first call has then stopped the timer,
+		// so a second Stop would return false, and the repeat would fail with errBlocked.
 		if !began.Load() && !timer.Stop() {
 			return errBlocked
 		}

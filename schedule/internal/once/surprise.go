@@ -78,11 +78,14 @@ func (j *Job) Warning() string {
 	return ""
 }
 
-// explainMove warns if a load has found a commit that no replica on these nodes can have made.
+// explainMove warns if a load has found the checkpoint moved by a tick that no replica of this
+// service has run, according to the nodes.
 //
 // Suppose that two services share a table, and both have a job "bill". If the other service commits
-// 10:00, this service never runs that tick. If instead a replica of this service commits 10:00, and
-// dies before it stores the result, the nodes still show its claim. That commit gets no warning.
+// 10:00, this service never runs that tick, so the operator needs a warning.
+//
+// Now suppose that a replica of this service commits 10:00, and dies before it stores the result.
+// The nodes still show that replica's claim, so NeverCalled is false, and nothing is logged.
 func (l *loop) explainMove(ctx context.Context) {
 	at := l.unexplained.Swap(nil)
 	if at == nil || hasCommitted(l.peek(ctx, *at)) {

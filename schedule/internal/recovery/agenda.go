@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// An agenda holds the jobs that may be due for a scan before Scanner.Run next reviews all jobs. The
-// passes between two reviews check only the agenda, so their cost does not grow with the number of
-// idle jobs. The zero value is empty.
+// An agenda holds the jobs that may soon be due for a scan. Scanner.Run refills the agenda from the
+// list of all jobs every MaxPassInterval. The passes in between check only the agenda, so their
+// cost does not grow with the number of idle jobs. The zero value is empty.
 type agenda struct {
 	mu   sync.Mutex       // guards jobs
 	jobs map[*memory]bool // by memory, because a Job that was replaced may still request a scan
@@ -28,8 +28,8 @@ func (a *agenda) clear() {
 	a.jobs = nil
 }
 
-// until returns the jobs that may be due by the given time, and drops the others. It must not be
-// called during a scan.
+// until returns the jobs that may be due for a scan by the given time, and removes all other jobs
+// from the agenda. Do not call this method during a scan.
 func (a *agenda) until(at time.Time) (jobs []*Job) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -43,8 +43,8 @@ func (a *agenda) until(at time.Time) (jobs []*Job) {
 	return jobs
 }
 
-// mayBeDue reports whether the job may need a scan by the given time. That is true of every new Job
-// that is to be scanned, because the time of its first scan is unknown until its first pass.
+// mayBeDue reports whether the job may need a scan by the given time. A new Job counts as due,
+// because the time of its first scan is not chosen until its first pass calls resume.
 func (j *Job) mayBeDue(at time.Time) bool {
 	if j.AnnounceOnly {
 		return false
@@ -73,11 +73,13 @@ func (j *Job) scanInNextPass() {
 	j.joinAgenda()
 }
 
-// joinAgenda puts the job on the agenda, but only after Scanner.Add has been called for it.
+// joinAgenda puts the job on the agenda. It does nothing until Scanner.Add has set j.current.
 //
-// A Scheduler lists a new job just before it calls Add, so a review of all jobs can find the job
-// first. The job's memory has no current Job yet. If that memory were on the agenda, the next pass
-// would panic. A Locker never calls Add, because Scanner.Pass uses no agenda.
+// A Scheduler puts a new job in its list of jobs just before it calls Add. Suppose that Scanner.Run
+// refills the agenda from that list between the two steps. If the job joined the agenda then, the
+// next pass would find a nil j.current, and panic.
+//
+// A Locker never calls Add, because it uses Scanner.Pass, which needs no agenda.
 func (j *Job) joinAgenda() {
 	if j.current.Load() != nil {
 		j.Scanner.agenda.add(j.memory)

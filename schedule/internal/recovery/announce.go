@@ -12,26 +12,30 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// The nodes store the schedule of each job, and since when they have had it. A replica that starts
-// checks for missed ticks from that time on. So after a deploy or a rollback, the stored schedule
-// must be that of the remaining replicas. It must also be stored again after a node has lost its
-// data.
+// The nodes store the schedule of each job, and the time at which they got that schedule. A replica
+// that starts checks for missed ticks from that time on. So after a deploy or a rollback, the
+// stored schedule must be the schedule of the replicas that remain. The schedule must also be
+// stored again after a node has lost its data.
 //
 // The watchers of a job therefore refresh its stored schedule about twice a minute. A refresh
-// writes only to the nodes that lack this schedule. While replicas disagree, they keep replacing
-// each other's schedule, and each replacement resets the stored time. So a stored schedule never
-// covers a time at which no replica had it.
+// writes only to the nodes that lack this schedule. If every refresh wrote, the nodes' append-only
+// files would grow even while the service is idle.
 //
-// If every refresh wrote, the append-only file of an idle service would grow. Remove leaves the
-// stored schedule, because one replica cannot know that the others remove the job too. If replicas
-// disagree and then all stop within a minute, that outage can go unreported.
+// While replicas have different schedules for a job, they keep replacing each other's schedule, and
+// each replacement resets the stored time. So a stored schedule never covers a time at which no
+// replica had that schedule. If replicas disagree and then all stop within a minute, the ticks that
+// they miss can go unreported.
+//
+// Removing a job does not delete its stored schedule, because one replica cannot know whether the
+// other replicas remove the job too.
 
 const (
 	// minRefreshInterval is the shortest time between two refreshes. The longest is twice that.
 	minRefreshInterval = 20 * time.Second
-	// minRenewInterval and maxRenewInterval bound the time between two full announcements, which
-	// keep the keys of an idle job from expiring. A full announcement also waits for the time of
-	// the next refresh. Even so, two of them are at most 90 minutes apart.
+	// minRenewInterval and maxRenewInterval bound the time between two full announcements. Unlike a
+	// refresh, a full announcement always writes, which keeps the keys of an idle job from
+	// expiring. It is sent in place of the next refresh, and so can be a little late. Including
+	// that delay, two full announcements are at most 90 minutes apart.
 	minRenewInterval = 30 * time.Minute
 	maxRenewInterval = 88 * time.Minute
 	// Jobs are announced in batches with a pause in between, so that a tick that becomes due does
@@ -82,9 +86,9 @@ func (a *Announcer) AnnounceIfDue(ctx context.Context, jobs func() []*Job) {
 // AnnounceNow announces jobs that the nodes may not know yet. It blocks like announceAll.
 func AnnounceNow(ctx context.Context, jobs []*Job) { announceAll(ctx, jobs, writeAlways) }
 
-// announceAll announces all jobs in batches. After each batch, it waits until the nodes have
-// handled that batch. Otherwise the batches would queue up on a slow node, and claims would time
-// out behind them. It stops early if ctx ends.
+// announceAll announces all jobs in batches, and stops early if ctx ends. After each batch, it
+// waits until the nodes have handled that batch. Otherwise the batches would queue up on a slow
+// node, and claims would time out behind them.
 func announceAll(ctx context.Context, jobs []*Job, mode announceMode) {
 	for batch := range slices.Chunk(jobs, announceBatchSize) {
 		var last <-chan struct{}
@@ -106,13 +110,16 @@ func announceAll(ctx context.Context, jobs []*Job, mode announceMode) {
 // Announce sends the job's schedule to the nodes. It does not block.
 func (j *Job) Announce() { j.announce(writeAlways) }
 
-// announce is like Announce. It returns the channel of JobStore.Announce, or nil if it sends
-// nothing.
+// announce sends the job's schedule to the nodes, and does not block. The returned channel is
+// closed once a majority has the write, or all nodes have answered or timed out. The channel is nil
+// if nothing is sent.
 func (j *Job) announce(mode announceMode) (sent <-chan struct{}) {
 	refresh := mode == writeIfChanged
-	// Only a full announcement says that a row has stopped, because a refresh can be out of date.
-	// Suppose that a row is deleted at 00:40, and that another replica announces its return at
-	// 00:45. This replica's round of refreshes may still list the deleted row after that.
+	// A refresh never marks a row as stopped (deleted or invalid), because a refresh can be out of
+	// date. Suppose that a row is deleted at 00:40. It is restored at 00:45, and another replica
+	// announces it. This replica may still be refreshing an older list of jobs, which has the
+	// deleted row. If that refresh marked the row as stopped, an edit at 01:10 would not inherit a
+	// missed tick of 01:00.
 	stopped := !refresh && j.isStoppedRow()
 	switch {
 	case j.Host.Removed() && !stopped, j.isFinishedRow():
@@ -125,10 +132,11 @@ func (j *Job) announce(mode announceMode) (sent <-chan struct{}) {
 	if j.Row != nil {
 		w.Announcer.CountsAfter = j.Row.Since.UnixMilli() - 1
 		w.Announcer.Stopped = stopped
-		// A row may have been deleted and restored while no replica was up to announce the
-		// deletion. Absent gives the nodes the last time at which this replica saw the table
-		// without the row. The new schedule then inherits no tick from the time when the row was
-		// absent.
+		// Send the time at which this replica last saw the table without the row. Suppose that a
+		// row is deleted and later restored with another schedule, and that no replica has
+		// announced the deletion. Without the field Absent, the new schedule would inherit ticks
+		// from the time when the row did not exist. After an edit, Unseen shows no absence: the
+		// table still had the row's earlier version then.
 		if !j.Row.Edited {
 			w.Announcer.Absent = j.Row.Unseen.UnixMilli()
 		}
@@ -139,10 +147,13 @@ func (j *Job) announce(mode announceMode) (sent <-chan struct{}) {
 	return j.Ticks.Recorder.Announce(w)
 }
 
-// isStoppedRow reports whether the job's row is deleted or invalid, and has not returned on this
-// replica. Suppose that the row returns at 00:45, while the announcement that it has stopped is
-// still queued. If that announcement were sent, an edit at 01:10 would not inherit the missed tick
-// of 01:00.
+// isStoppedRow reports whether the job's row is deleted or invalid, and this replica has no newer
+// Job for the row.
+//
+// Suppose that a row is deleted at 00:40, and restored at 00:45, while the old Job's announcement
+// of the deletion is still queued. If that announcement were sent, the nodes would mark the
+// restored row as stopped. A stopped row leaves no ticks to inherit, so an edit at 01:10 would not
+// inherit a missed tick of 01:00.
 func (j *Job) isStoppedRow() bool {
 	return j.Row != nil && j.Row.Stopped.Load() && j.current.Load() == j
 }

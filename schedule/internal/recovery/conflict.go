@@ -55,8 +55,8 @@ func (a *announcements) inConflict(now time.Time) bool {
 	return now.Sub(a.conflictAt) < conflictMemory
 }
 
-// A conflictLog logs the jobs whose schedules differ between replicas. Only passes use it, so it
-// has no lock.
+// A conflictLog logs the jobs whose schedules differ between replicas. It needs no lock, because
+// only the goroutine that calls Scanner.Run or Scanner.Pass uses it.
 type conflictLog struct {
 	engine *quorum.Engine
 	logger *slog.Logger
