@@ -11,9 +11,10 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/control"
 )
 
-// A run under OverlapAllow holds no lock, so nothing shows that its replica has died. It counts as
-// lost once it must have ended: after Cancel, or after the longest time that its timeout allows.
-// With a timeout of 20 minutes, a run of 01:00 without a result is overdue shortly after 01:20.
+// A run under OverlapAllow holds no lock, so nothing shows that its replica has died. Such a run is
+// overdue, and counts as lost, if it has no result although it must have ended. A run must have
+// ended soon after a Cancel, or after the longest time that its timeout allows. With a timeout of
+// 20 minutes, a run of 01:00 without a result is overdue shortly after 01:20.
 
 // closeOverdueRuns closes the overdue runs under OverlapAllow as lost, and reports them. It returns
 // when to check again, or the zero time if no run will become overdue.
