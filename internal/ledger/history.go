@@ -49,13 +49,14 @@ func (h JobHistory) TickAt(at time.Time) (TickStatus, bool) {
 }
 
 // MergeJob computes the status of a job's ticks from each node's record. A nil entry in jobs is a
-// node that did not answer. The argument newest is the number of recent ticks that the read asked
-// for. The argument requested lists further scheduled times that the read asked for, in ms. The
-// result has a tick for each of those times, even if nothing is stored for it.
+// node that did not answer. The read has asked the nodes for a number of recent ticks (the argument
+// newest), and for single ticks by their scheduled times in ms (the argument requested). The result
+// has a tick for each requested time, even if nothing is stored for that time.
 //
 // Only the replica that ran a tick writes its run result, so a result on one node is proof. A
-// history therefore survives the restart of any minority of the nodes. Ticks without a result
-// follow the majority rule of [vote.DecideTick]. Results that a rerun has replaced are ignored.
+// history therefore survives the restart of any minority of the nodes. A tick without a result gets
+// its status from the majority rule of [vote.DecideTick]. Results that a rerun has replaced are
+// ignored.
 func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 	h := mergeRecords(jobs, newest, requested)
 	newAccount(jobs, h.ReadAt.UnixMilli()).addTo(&h, Snapshot{nodes: jobs}.Answered())
@@ -163,9 +164,10 @@ func (m *merger) listTicks(waiting, queued []time.Time, drop script.Control) (ti
 			tick.WaitsForRun = true
 		}
 		tick.Waiting = slices.ContainsFunc(waiting, tick.At.Equal)
-		// If an operator has dropped the ticks from 08:10 to 08:30, a missed tick of 08:00 must not
-		// read as dropped. A tick within that period counts as dropped only once a replica has
-		// recorded it as missed.
+		// Set DroppedBy only if the tick lies in the period that an operator has dropped. A drop
+		// from 08:10 to 08:30 says nothing about a missed tick of 08:00. A replica must also have
+		// recorded the tick as missed, which gives the tick a Token. StatusMissed alone is not
+		// enough, because a time without any record can have that status too.
 		isClosedAsMissed := tick.Status == StatusMissed && tick.Token != 0
 		if isClosedAsMissed && drop.Since <= at && at < drop.Until {
 			tick.DroppedBy = truncate(drop.By)
@@ -173,8 +175,10 @@ func (m *merger) listTicks(waiting, queued []time.Time, drop script.Control) (ti
 		m.fillRetry(&tick)
 		tick.Offset = storedOffset(len(m.nodes),
 			func(node int) script.Tick { return m.nodes[node].ticks[at] })
-		// If the history starts at 08:30, one node may still have a record of 08:00. That leftover
-		// is not listed as an unknown tick, unless the tick waits or the caller has asked for it.
+		// Leave out an unknown tick from before the start of the history, unless the tick waits for
+		// catch-up or the caller has asked for it. Suppose that the history starts at 08:30, and
+		// that one node still has a record of 08:00. That single record decides nothing, so the
+		// list would end in an unknown tick.
 		if tick.Status != StatusUnknown || at > since || tick.Waiting || requested {
 			tick.Replica = truncate(tick.Replica)
 			tick.Err = truncate(tick.Err)

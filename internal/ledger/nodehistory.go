@@ -14,12 +14,12 @@ type nodeHistory struct {
 	ticks       map[int64]script.Tick
 }
 
-// newNodeHistory indexes a node's record, and determines which period the record covers.
+// newNodeHistory indexes a node's record of a job, and determines since when the node has data.
 //
-// That period starts when the node first stored the job's schedule: a job that was added at 08:30
-// has not missed a tick at 08:00. If the node has an earlier tick record, it knew the job before it
-// stored the present schedule, and the period starts with that tick. A restart or pruning moves the
-// start forward.
+// The data starts when the node first stored the job's present schedule: a job that was added at
+// 08:30 has not missed a tick at 08:00. But an older tick record shows that the node already knew
+// the job, so the data then starts with that tick. The data never starts before the node's last
+// restart, or before the newest tick that the node has pruned.
 func newNodeHistory(j *script.Job, newest int) nodeHistory {
 	node := nodeHistory{Job: j, dataSince: math.MaxInt64}
 	if j == nil {
@@ -34,9 +34,10 @@ func newNodeHistory(j *script.Job, newest int) nodeHistory {
 		if t.Record.Owner != "" {
 			node.dataSince = min(node.dataSince, t.At-1) // the node knew the job by then
 		}
-		// The reply has as many recent ticks as the read asked for, so the node may store older
-		// ticks too. Any further ticks in the reply were selected one by one, and the node may
-		// store other ticks between them.
+		// The read has asked for a number of recent ticks (the argument newest), and t is the last
+		// of them. The node may store older ticks that the reply omits. The reply can continue with
+		// ticks that were requested by their times, but those say nothing about the ticks between
+		// them.
 		if i+1 == newest {
 			node.omittedUpTo = t.At - 1
 		}

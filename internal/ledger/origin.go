@@ -9,9 +9,10 @@ import (
 // An Origin says how a tick had ended before its first rerun. It consists of the name of the
 // status, followed by the ErrorID. An empty Origin means that none was stored.
 //
-// A rerun replaces the tick's result. Suppose that the tick of 08:00 fails during an outage in
-// which other ticks are missed, and is then rerun. Without the Origin, the status page would count
-// that rerun as the rerun of a missed tick.
+// Suppose that the ticks of 07:50 and 08:10 are missed, and that the tick of 08:00 fails and is
+// rerun. The rerun replaces the result that showed the failure. The status page counts how many of
+// the missed ticks from 07:50 to 08:10 were rerun. Without the Origin, the page would count the
+// rerun of 08:00 too.
 type Origin string
 
 const originPrefix = ".o"

@@ -9,8 +9,9 @@ import (
 )
 
 // A read is partial if a node did not answer. That node may have a tick that the other nodes'
-// replies lack. So an operator's action does not judge the ticks by itself. It calls the functions
-// in this file, which can answer Undecided.
+// replies lack. So an operator's action, such as Rerun, must not conclude from JobHistory.Ticks
+// that a tick does not exist. The action calls the functions in this file, which can answer
+// Undecided.
 
 // A Finding answers a question about a job's history.
 type Finding uint8
@@ -58,8 +59,8 @@ func (m *merger) newPartialRead(r Snapshot) *partialRead {
 	return p
 }
 
-// mayHide reports whether a majority may have stored a tick of which the read has no record. With
-// one silent node, there are two ways:
+// mayHide reports whether the tick with the given scheduled time may exist, although the read has
+// no record of it. With one silent node, a majority can have stored the tick in two ways:
 //
 //   - The tick of 08:00 was committed on the silent node, and on one that restarted empty at 08:30.
 //   - The silent node and one other list the tick as waiting or queued.
@@ -119,14 +120,17 @@ func (h JobHistory) HasBacklog() Finding {
 }
 
 // WasDropped says whether a replica has dropped the catch-up run of the tick with the given
-// scheduled time. The argument before is the history that was read ahead of the drop, and the tick
-// is one of before.MayBeWaiting. The result is Undecided while the tick still waits.
+// scheduled time. The argument before is the history that DropCatchUp read before it requested the
+// drop, and the tick must be in before.MayBeWaiting. The result is Undecided while the tick still
+// waits.
 //
-// A dropped tick is recorded as missed, but a frequent job's records are soon pruned. If the tick
-// has no record, the earlier history decides. If that history proves that the tick was waiting, the
-// tick has been dropped. But suppose that only one node listed the tick, and that too few nodes had
-// data for its time. That node may have been down while the tick was caught up. So the result is
-// not Yes, and DropCatchUp does not return the tick as dropped.
+// A dropped tick is recorded as missed, but a frequent job's records are soon pruned. So a tick
+// without a record counts as dropped too, if the earlier history proves that the tick had not run.
+//
+// Suppose that in the earlier history, node A lists the tick as waiting, B has restarted empty, and
+// C is silent. That is no proof. A replica may have caught up the tick on B and C while A was down,
+// which left A's list outdated. So the result is not Yes, and DropCatchUp does not return the tick
+// as dropped.
 func (h JobHistory) WasDropped(at time.Time, before JobHistory) Finding {
 	t, _ := h.TickAt(at)
 	switch {
@@ -146,15 +150,16 @@ func (h JobHistory) WasDropped(at time.Time, before JobHistory) Finding {
 	return No
 }
 
-// showsWaiting reports whether a tick of MayBeWaiting is known not to have run. That is known if a
-// majority lists the tick as waiting, or if a majority has data for its time and no record of it.
+// showsWaiting reports whether the history proves that the tick with the given scheduled time has
+// not run. The time must be in h.MayBeWaiting. There is proof if a majority lists the tick as
+// waiting, or if a majority has data for that time and no record of the tick.
 func (h JobHistory) showsWaiting(at time.Time) bool {
 	return h.partial == nil || hasTime(h.Waiting, at) || hasTime(h.partial.untaken, at)
 }
 
 // IsRunUndecided reports whether a replica has claimed the tick, and too few nodes show whether its
-// run has ended.
+// run has ended. If an operator cancels such a run, the status page must not say that it has ended.
 //
-// After Cancel, the status page must not say that such a run has ended. A tick that waits for
-// catch-up can have StatusUnknown too, but it names no replica, and so has no run.
+// The check of Replica excludes a tick that waits for catch-up. Such a tick can have StatusUnknown
+// too, but it has no run.
 func (t TickStatus) IsRunUndecided() bool { return t.Status == StatusUnknown && t.Replica != "" }

@@ -25,19 +25,24 @@ func (s PrunedSpan) Covers(at time.Time) bool { return !at.Before(s.At) && !at.A
 var statusByKind = map[string]Status{script.StateMiss: StatusMissed,
 	script.OutcomeLost: StatusLost, script.OutcomeFail: StatusFailed}
 
-// prunedSpans returns the job's pruned spans, taken from the node with the median count of ticks.
-// It returns nil unless a majority of the nodes has spans, or is about to have them. The argument
-// listed holds the ticks of the merged history.
+// prunedSpans returns the job's pruned spans. It adds up the ticks in each node's spans, and
+// returns the spans of the node with the median total. It returns nil unless a majority of the
+// nodes has spans, or is about to have them. Its arguments are the ticks of the merged history, and
+// the record of the job's last DropCatchUp.
 //
 // One node's count is not reliable. A node that was down while ticks were reported as missed counts
 // too few. A node that was down during their reruns counts ticks that have since succeeded.
 func (m *merger) prunedSpans(listed []TickStatus, drop script.Control) []PrunedSpan {
 	var byNode [][]PrunedSpan
 	for _, n := range m.nodes {
-		// A node without spans stays out of byNode. Suppose that node A has pruned a missed tick,
-		// and that B and C are about to. Their empty lists would be the median, and the tick would
-		// be neither listed nor counted. Nodes without spans would also count towards the majority
-		// below, and could confirm a single node's stale span.
+		// A node without spans stays out of byNode, for two reasons:
+		//
+		//   - Suppose that a missed tick has left the merged history, and that only node A has
+		//     counted it in a span so far. The empty lists of B and C would be the median, so the
+		//     tick would appear neither in the history nor in a span.
+		//   - Suppose that only A has a span, because A missed the reruns of its ticks, and
+		//     that C is silent. B would complete the majority below, and A's outdated span would be
+		//     shown.
 		if n.Job != nil && len(n.Pruned) > 0 {
 			byNode = append(byNode, n.prunedSpans(listed, drop))
 		}
@@ -72,12 +77,13 @@ func (h JobHistory) SpansSince(status Status) time.Time {
 	return time.Time{}
 }
 
-// countAboutToPrune counts the nodes that have no spans yet, but store a missed, lost or failed
-// tick that the merged history (the argument listed) no longer has.
+// countAboutToPrune counts the nodes that have no spans yet, but still store a missed, lost or
+// failed tick that the merged history lacks. Its argument has the ticks of that history.
 //
-// Nodes do not prune at the same moment. A tick can thus leave the merged history while only one
-// node has counted it in a span. Unless the other nodes count towards the majority in prunedSpans,
-// the tick would be neither listed nor counted.
+// Nodes do not prune at the same moment. Suppose that a missed tick has left the merged history,
+// and that only node A has counted it in a span. Node B still stores the tick. If B did not count
+// towards the majority in prunedSpans, A's span would be ignored, and the tick would appear neither
+// in the history nor in a span.
 func (m *merger) countAboutToPrune(listed []TickStatus) (nodes int) {
 	isUnlisted := func(t script.Tick) bool {
 		_, counts := statusByKind[cmp.Or(t.Result.Outcome, t.Record.State)]
@@ -99,15 +105,16 @@ func total(spans []PrunedSpan) (ticks int) {
 	return ticks
 }
 
-// prunedSpans returns the node's spans. Their counts leave out the ticks that the merged history
-// (the argument listed) still has.
+// prunedSpans returns the node's spans. Its arguments are the ticks of the merged history, and the
+// record of the job's last DropCatchUp.
 //
-// Suppose that the node has pruned three missed ticks from 07:00 to 08:00, and that another node
-// still has the tick of 08:00. The history lists that tick, as missed or with the status of its
-// rerun. So the span counts only two ticks.
+// A span's count leaves out the ticks that the merged history still has. Suppose that the node has
+// pruned three missed ticks from 07:00 to 08:00, and that another node still has the tick of 08:00.
+// The history lists that tick, as missed or with the status of its rerun. So the span counts only
+// two ticks.
 //
-// A span of missed ticks is left out if an operator has dropped all of it. A drop of only some of
-// its ticks leaves the count as it is.
+// A span of missed ticks is left out if DropCatchUp has dropped all of its ticks. If only some of
+// them were dropped, the count stays as it is.
 func (n nodeHistory) prunedSpans(listed []TickStatus, drop script.Control) (spans []PrunedSpan) {
 	for _, stored := range n.Pruned {
 		s := PrunedSpan{TickStatus{At: timeOf(stored.First), Status: statusByKind[stored.Kind]},
@@ -132,9 +139,10 @@ func (n nodeHistory) prunedSpans(listed []TickStatus, drop script.Control) (span
 	return spans
 }
 
-// UnrecordedSpans returns the spans that count the ticks which a claim closes without writing a
-// record. The argument kind becomes the Kind of each span, and owner is the claim's owner token.
-// The ticks are in ms, oldest first.
+// UnrecordedSpans returns spans that count the given ticks, which are in ms and oldest first. If a
+// replica reports more than MaxTicks ticks at once, only the newest get a record, and the others
+// are stored as these spans. The argument kind becomes the Kind of each span, and owner is the
+// owner token of the reporting claim.
 func UnrecordedSpans(kind, owner string, ticks []int64) (spans []script.PrunedSpan) {
 	for _, at := range ticks {
 		cause := ""
