@@ -14,18 +14,21 @@ import (
 // Suppose that D joins the nodes A, B and C. An old replica commits the tick of 08:00 on A and B,
 // and runs it. For a new replica, those two records are no majority of four, and never become one.
 //
-// Two limits remain:
+// Two cases are not handled exactly:
 //
-//   - If the old replica crashes during its commit, the tick is reported as lost.
-//   - If the old replica serves a request with a long run under OverlapAllow, neither a result nor
-//     a run lock shows that run. The request's outcome is then unknown.
+//   - The old replica crashes during its commit. The tick is then reported as lost, although it
+//     never started.
+//   - The old replica starts a long manual run or rerun of a job with OverlapAllow. That run holds
+//     no run lock and has no result yet, so nothing proves that it has begun. The operator who
+//     requested the run gets an unknown outcome.
 
 // StaysUndecided reports whether reading again cannot change a verdict of LateUndecided. That is so
 // if all nodes except the joining ones were read, and a majority has data for the tick.
 //
-// Suppose that D is joining A, B and C, and that A and B record the tick as skipped, or as lost. On
-// a majority, those records would close the tick, but two of four nodes never become a majority.
-// Without this rule, scans would keep reading the tick.
+// Suppose that D is joining A, B and C. An old replica records the tick as skipped, or as lost, on
+// A and B. Two of four nodes are no majority, so DecideLate returns LateUndecided, and no later
+// read finds more records. If StaysUndecided did not tell the scans to ignore the tick, they would
+// keep reading it.
 func StaysUndecided(reads []LateRead, joining vote.Set) bool {
 	knowing := 0
 	for i, r := range reads {
@@ -40,8 +43,9 @@ func StaysUndecided(reads []LateRead, joining vote.Set) bool {
 	return knowing >= vote.Majority(len(reads))
 }
 
-// RequestBlocker returns the owner token of a record because of which DecideRequest can never
-// return RequestFree for req. It returns "" if there is no such record. See [vote.BlockingRecord].
+// RequestBlocker looks for a tick record that will always keep DecideRequest from returning
+// RequestFree for req. It returns the owner token of that record, or "" if there is no such record.
+// See [vote.BlockingRecord].
 func RequestBlocker(
 	req script.Control, reads []vote.Read, joining vote.Set, abandoned func(owner string) bool,
 ) string {
@@ -49,14 +53,17 @@ func RequestBlocker(
 	return owner
 }
 
-// DecideAnswerWhileJoining is like DecideAnswer, but also recognizes a run by a replica that has
-// the previous list of nodes. The nodes with the run's record and the joining nodes must together
-// be a majority. An incomplete commit by a replica with the new list looks the same. So a node must
-// also show, in one of two ways, that the commit has succeeded:
+// DecideAnswerWhileJoining is like DecideAnswer, but also returns AnswerBegun for a run by a
+// replica that has the previous list of nodes. The argument commitTime is how long a replica needs
+// at most from its claim to the end of its commit.
+//
+// The nodes with the run's record and the joining nodes must together be a majority. But that is no
+// proof of a run: a replica with the new list leaves the same records if its commit fails halfway.
+// So a node must also show, in one of two ways, that the commit has succeeded:
 //
 //   - The run has a result.
-//   - Or its replica holds the run lock, and the claim is older than commitTime. A replica takes
-//     that lock before it commits a request, and releases it if the commit fails.
+//   - Or the run's replica holds the run lock, and the claim is older than commitTime. A replica
+//     takes the run lock before it commits a request, and releases the lock if the commit fails.
 func DecideAnswerWhileJoining(
 	req script.Control, jobs []*script.Job, joining vote.Set, commitTime time.Duration,
 ) Answer {
@@ -85,13 +92,12 @@ func DecideAnswerWhileJoining(
 	return answer
 }
 
-// LackingResults returns the results of finished runs that must be copied to other nodes, by tick
-// in ms.
+// LackingResults returns the results of finished runs that must be copied to other nodes. The key
+// of the map is the tick's scheduled time, in ms.
 //
-// A replica with the previous list of nodes writes the result of 08:00 only to those nodes. An
-// added node that has been up since 07:00 lacks the result, although it has data for that time.
-// Once the old nodes have left the list, the added node would suggest that the tick was lost; see
-// LacksResult.
+// Suppose that node D is added at 07:00. A replica with the previous list of nodes runs the tick of
+// 08:00, and writes the result only to the old nodes. Later the old nodes leave the list. D has
+// data for 08:00 but no result, which suggests that the tick was lost; see LacksResult.
 func (r Snapshot) LackingResults() map[int64]script.RunResult {
 	results := make(map[int64]script.RunResult)
 	for _, j := range r.nodes {
@@ -105,9 +111,11 @@ func (r Snapshot) LackingResults() map[int64]script.RunResult {
 	return results
 }
 
-// anyLacks reports whether any node has data for the time of the tick t, but has no result for t. A
-// node does not count if it has pruned the tick, or if it has a later claim and would refuse the
-// result. If such nodes counted, each scan would copy the result again.
+// anyLacks reports whether any node has data for the time of the tick t, but has no result for t.
+//
+// It ignores a node that has pruned the tick. It also ignores a node whose record of the tick is
+// from a later claim than t.Result, because that node would refuse the result. A copy does not help
+// either node, so each scan would otherwise copy the result again.
 func (r Snapshot) anyLacks(t script.Tick) bool {
 	for i, j := range r.nodes {
 		own := r.ticks[i][t.At]

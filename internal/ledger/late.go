@@ -8,16 +8,17 @@ import (
 // A LateRead is one node's record of an overdue tick.
 type LateRead struct {
 	vote.Read
-	// Forgot means that the node's dataset is newer than the tick. But Forgot is false if the node
-	// has since pruned records of the tick's age, because a report of the tick may have been among
-	// them.
+	// Forgot means that the node's dataset is newer than the tick, as after a restart. But Forgot
+	// is false if the node has since pruned ticks of that age. Such a node may have stored a report
+	// of the tick after its restart, and then have pruned that report.
 	Forgot bool
 	// Ended means that the node has the result of the tick's run.
 	Ended bool
 	// Lost is the owner token of the claim that closed the tick as lost on the node, or "".
 	Lost string
-	// Attempt is the number of the newest further attempt on the node, or 0. Again is the owner
-	// token of that attempt's claim.
+	// If an interrupted run was started again, Attempt is the number of the newest attempt on the
+	// node, and the field Again is the owner token of that attempt's claim. Otherwise both are
+	// zero.
 	Attempt int
 	Again   string
 }
@@ -34,26 +35,28 @@ const (
 	LateForgotten                    // too many nodes have permanently lost their data for it
 )
 
-// DecideLate decides from the nodes' records what remains to be done about an overdue tick.
+// DecideLate decides from the nodes' records what remains to be done about an overdue tick. The
+// argument abandoned is a function of an owner token. It returns true if this process gave up that
+// claim without starting the tick; see [vote.DecideTick].
 //
 // A replica commits a tick on a majority before it reports the tick, just as it does before it runs
 // the tick. The rule of [vote.DecideTick] thus covers reports too, and a tick is reported at most
-// once. "Missed" is stored as an ordinary tick record. "Lost" is stored next to the record of the
-// replica that had the tick. These rules apply:
+// once. The report "missed" is stored as an ordinary tick record. The report "lost" is stored as a
+// run result, so that the tick record of the lost run remains. These rules apply:
 //
 //   - Only the replica that ran a tick writes its result, so a result on one node closes the tick.
 //   - Like a tick record, "lost" counts only if one owner can have it on a majority.
 //   - A tick that any node records as lost is never closed as anything else.
-//   - If a majority has lost its data for that time, "lost" on one node closes the tick. A missing
-//     report is better than a duplicate.
+//   - If a majority has lost its data for the time of the tick, "lost" on one node closes the tick.
+//     A missing report is better than a duplicate.
 //   - A tick is not lost if its record may come from a version that writes no run results.
 //   - A tick with a retry or a rerun on any node was not missed (Q12; see request.go).
 //   - A manual run is never missed, even if its commit failed. A catch-up must not start it.
 //
-// LateLost does not prove that the tick's replica is gone. The caller must check the run lock while
-// it holds the claim. The function abandoned identifies the claims that this process gave up
-// without starting the tick; see [vote.DecideTick]. The model "late" in integration/model checks
-// all these rules.
+// The model "late" in integration/model checks all these rules.
+//
+// LateLost does not prove that the tick's replica is gone. The caller must also check the run lock,
+// and must hold the claim lock during that check.
 func DecideLate(reads []LateRead, abandoned func(owner string) bool) LateVerdict {
 	quorum := vote.Majority(len(reads))
 	records := make([]vote.Read, len(reads))
@@ -94,9 +97,10 @@ func DecideLate(reads []LateRead, abandoned func(owner string) bool) LateVerdict
 		if n >= quorum {
 			return LateClosed
 		}
-		// One node records the tick as lost, and a silent node may have that record too. Only the
-		// silent node can show whether the reporting replica completed its commit, or crashed
-		// before it reported the tick.
+		// Suppose that one node records the tick as lost, and that another node is silent. If the
+		// silent node has that record too, the reporting replica has completed its commit, and the
+		// tick is closed. If not, that replica may have crashed before it reported the tick. So the
+		// verdict must wait for the silent node.
 		if confirmed[owner]+silent+noData >= quorum {
 			return LateUndecided
 		}
@@ -142,14 +146,15 @@ func promisesResult(records []vote.Read, owner string) bool {
 	return true
 }
 
-// allPromiseResult reports whether promisesResult holds for every owner that could reach a majority
-// with the help of the unread nodes. If one node has the tick as paused and one is silent, the tick
-// may be closed already, and must not be reported as lost.
+// allPromiseResult reports whether promisesResult holds for every owner whose record may be on a
+// majority. It assumes that the unread nodes have that record too. Suppose that one node records
+// the tick as paused, which promises no result, and that another node is silent. If the silent node
+// has the same record, the tick is closed already, and must not be reported as lost.
 //
-// A record that a rerun has replaced does not count. Suppose that a paused tick is rerun at 08:30,
-// with records on two nodes. The rerun's replica crashes, and one of the two nodes restarts empty.
-// The third node still has the tick as paused, and that record would leave the tick undecided
-// forever. But a rerun that this process has abandoned replaces nothing, because it never started.
+// A record that a rerun has replaced is ignored. Suppose that a paused tick is rerun at 08:30, with
+// records on two nodes. The rerun's replica crashes, and one of the two nodes restarts empty. The
+// third node still has the tick as paused, and that record would leave the tick undecided forever.
+// But a rerun that this process has abandoned replaces nothing, because it never started.
 func allPromiseResult(records []vote.Read, unread int, abandoned func(owner string) bool) bool {
 	var rerun uint64 // the fencing token of the newest rerun
 	for _, r := range records {
@@ -180,8 +185,8 @@ type NextAttempt struct {
 	// Number is the number of the next attempt, at least 2. It is 0 if the tick is lost and cannot
 	// be retried.
 	Number int
-	// Nodes are the nodes that were read and have data for the time of the tick. Only they may
-	// receive the commit, because other nodes may have lost a run result. If they are not a
+	// Nodes has the nodes that were read and have data for the time of the tick. The commit must go
+	// only to these nodes, because any other node may have lost a run result. If Nodes is not a
 	// majority, the caller must wait for more nodes to answer.
 	Nodes vote.Set
 	// Taken means that the record of the first attempt is on a majority. No other replica can then
@@ -189,16 +194,17 @@ type NextAttempt struct {
 	Taken bool
 }
 
-// DecideAttempt decides how to retry a tick for which DecideLate returned LateLost.
+// DecideAttempt decides how to retry a tick for which DecideLate returned LateLost. It takes the
+// same arguments as DecideLate, and follows these rules:
 //
-//   - Only a tick that was committed with the state "try" is retried.
+//   - A tick is retried only if its record allows that, by having the state script.StateTry.
 //   - A tick that any node records as lost may have been reported already, and is not retried.
 //   - A manual run or a rerun on any node rules out a retry (Q13; see request.go).
 //   - Each attempt is committed on a majority before it starts, so a majority with intact data
-//     knows the number of the last attempt. If our own attempt did not start, its number is reused.
+//     knows the number of the last attempt. If this process gave up the last attempt without
+//     starting it, the next attempt gets the same number.
 //
-// The function abandoned is as for DecideLate. The model "late" in integration/model checks these
-// rules.
+// The model "late" in integration/model checks these rules.
 func DecideAttempt(reads []LateRead, abandoned func(owner string) bool) NextAttempt {
 	next, possible := NextAttempt{Number: 2}, 0
 	records := make([]vote.Read, len(reads))
@@ -218,8 +224,9 @@ func DecideAttempt(reads []LateRead, abandoned func(owner string) bool) NextAtte
 		}
 		next.Number = max(next.Number, r.Attempt+1)
 	}
-	// If two nodes restarted empty at 08:30, they may have lost the result of the tick of 08:00. A
-	// retry could then repeat a run that has succeeded.
+	// Allow no retry unless a majority may still have its data for the tick. If two nodes restarted
+	// empty at 08:30, they may have lost the result of the tick of 08:00. A retry could then repeat
+	// a run that has succeeded.
 	if possible < vote.Majority(len(reads)) {
 		return NextAttempt{}
 	}

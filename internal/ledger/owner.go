@@ -8,9 +8,9 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
-// The owner token of a claim that serves a request ends in one of these suffixes. The random part
-// of a token has no dot. Earlier versions ignore the suffixes, because [vote.Identity] cuts a token
-// at its last slash.
+// The owner token of a manual run or a rerun ends in one of these suffixes. The random part of a
+// token contains no dot, so it cannot be mistaken for a suffix. Earlier versions ignore the
+// suffixes, because [vote.Identity] cuts a token at its last slash.
 const (
 	manualSuffix = ".m"
 	rerunSuffix  = ".r"

@@ -6,7 +6,8 @@ import (
 )
 
 // ClaimSuffix ends the owner token of every claim, before any suffix that RequestOwner adds.
-// Versions that know no pauses write no suffix, so their runs can be recognized.
+// Versions from before Pause existed write no suffix. So a token without a suffix shows that its
+// replica ignores pauses.
 const ClaimSuffix = ".c"
 
 // isFromEarlierVersion reports whether an owner token has no suffix. The identity may contain any

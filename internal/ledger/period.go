@@ -21,9 +21,11 @@ type Offset struct {
 	Known bool
 }
 
-// offsetPrefix returns the text that precedes the offset's seconds in an owner token. A rerun uses
-// ".p", because v0.5.0 wrote ".s" into a rerun's token with another meaning. There, ".s" is the
-// offset that the rerunning replica had for the job, which can differ from the tick's offset.
+// offsetPrefix returns the text that precedes the offset's seconds in an owner token.
+//
+// A rerun uses ".p", because ".s" in a rerun's token cannot be trusted. Version v0.5.0 wrote the
+// job's offset at the time of the rerun after ".s". If WithSpread had changed since the tick, that
+// was not the tick's offset.
 func offsetPrefix(rerun bool) string {
 	if rerun {
 		return ".p"
@@ -31,8 +33,8 @@ func offsetPrefix(rerun bool) string {
 	return ".s"
 }
 
-// Suffix returns the part of an owner token that stores o. It directly precedes ClaimSuffix, where
-// offsets.lua reads it.
+// Suffix returns the part of an owner token that stores o. That part must directly precede
+// ClaimSuffix, because offsets.lua looks for the offset there.
 func (o Offset) Suffix(rerun bool) string {
 	if !o.Known {
 		return ""
@@ -88,8 +90,8 @@ func RecordedOffset(reads []vote.Read) (offset Offset, recorded bool) {
 //
 // Suppose that the period of 08:00 runs at 08:10, and that a deploy then changes the offset from 10
 // to 20 minutes. A new replica that retries or reports the tick of 08:10 writes 20 minutes into the
-// result. With that offset, the tick would belong to the period of 07:50, and the period of 08:00
-// could run again.
+// result. By that offset, the tick's period would be 08:10 less 20 minutes, which is 07:50. The
+// period of 08:00 would then seem to have no tick, and could run again.
 func storedOffset(nodes int, tickOn func(node int) script.Tick) Offset {
 	var records, results newestOffset
 	for i := range nodes {

@@ -8,8 +8,8 @@ import (
 )
 
 // This file decides about an operator's requests for a manual run or a rerun. A replica claims a
-// request as it claims a tick. A request for a rerun names the fencing token of the run that it
-// replaces, as the history showed that run. A request for a manual run names the token 0.
+// request as it claims a tick. A request for a rerun has a field Replaces, with the fencing token
+// of the run that the history showed when the request was made. For a manual run, Replaces is 0.
 //
 // A rerun is the only commit that replaces a record which was on a majority. Suppose that the tick
 // of 08:00 ran with records on the nodes A and B. At 08:30 a rerun overwrites the record on A, and
@@ -17,13 +17,13 @@ import (
 // catch-up would run it again. The rules Q1 to Q18 prevent that. They are stated in
 // integration/model/request/config.go, and the model in that package checks them.
 //
-// Three rare cases remain:
+// The rules do not prevent three rare problems:
 //
 //   - A rerun that reaches only a minority can make its tick appear lost.
 //   - Two concurrent reruns can both run if a node with a slow clock accepts the first, and then
 //     restarts empty.
-//   - The caller learns no outcome if the tick is older than the rest of the history, and the nodes
-//     prune it before the caller reads it.
+//   - The operator learns no outcome if the tick is older than the rest of the history, and the
+//     nodes prune the tick before the answer is read.
 
 // A RequestVerdict says whether a replica may serve a request.
 type RequestVerdict uint8
@@ -43,9 +43,9 @@ type RequestDecision struct {
 	Nodes   vote.Set // for RequestFree: the only nodes that may receive the commit
 }
 
-// DecideRequest decides whether this replica may serve the request req. The argument reads has the
-// nodes' replies to a claim of the request's tick. The function abandoned identifies the claims
-// that this process gave up without starting the tick; see [vote.DecideTick].
+// DecideRequest decides whether this replica may serve the request req, from the nodes' replies to
+// a claim of the request's tick. The argument abandoned is a function of an owner token. It returns
+// true if this process gave up that claim without starting the tick; see [vote.DecideTick].
 func DecideRequest(
 	req script.Control, reads []vote.Read, abandoned func(owner string) bool,
 ) RequestDecision {
@@ -61,17 +61,19 @@ func DecideRequest(
 	}
 	var nodes vote.Set
 	for i, r := range newer {
-		// Q6: the commit must not overwrite the last copy of the record of a run that happened. But
-		// a record that cannot have been on a majority must not block the request. Suppose that a
-		// replica commits the request on node A only, and dies, while B and C keep their data. That
-		// run never started. If its record blocked the request, no replica would serve it.
+		// Q6: do not commit if this node has the record of another manual run or rerun that may
+		// have started. The commit could overwrite the only remaining evidence of that run.
+		//
+		// The check of mayHaveMajority exempts a run that cannot have started. Suppose that a
+		// replica commits the request on node A only, and dies, while B and C keep their data. If
+		// A's record blocked the request, no replica would ever serve it.
 		if isRequest(r.Owner) && !abandoned(r.Owner) && mayHaveMajority(r.Owner, req.At, reads) {
 			return RequestDecision{}
 		}
-		// Q3: a node gets the commit only once its clock has reached the time of the request. A
-		// node with a slow clock could otherwise take the commit and restart empty, and its restart
-		// would seem to precede the request. It would count as read (Q2), although it has lost the
-		// record.
+		// Q3: a node gets the commit only once its clock has reached the time of the request.
+		// Suppose that a request of 08:30 is committed on a node whose clock shows 08:28, and that
+		// the node restarts empty a minute later. By its clock, the restart precedes the request.
+		// So readsForRequest would trust the node (Q2), although the node has lost the record.
 		if r.Granted && r.Time >= req.Made() {
 			nodes |= 1 << i
 		}
@@ -82,13 +84,14 @@ func DecideRequest(
 	return RequestDecision{Verdict: RequestFree, Nodes: nodes}
 }
 
-// readsForRequest returns a copy of reads that shows whether the request was served, and not
-// whether the tick was taken.
+// readsForRequest returns a copy of reads that is adjusted to the request. Given that copy,
+// [vote.DecideTick] decides whether the request was served, and not whether the tick was taken.
 //
-// Suppose that a rerun is requested at 08:30. The record of the run that the rerun replaces is no
-// obstacle, so that record is left out. A node that restarted at 08:10 has lost only records from
-// before the request, and counts as read. A node that restarted at 08:31, or has pruned the tick,
-// does not count as read. It may have lost the record of a replica that served this request.
+// Suppose that a rerun is requested at 08:30. The copy leaves out the record of the run that the
+// rerun replaces, because that record is no obstacle. A node that restarted at 08:10 has lost only
+// records from before the request, so its field Knows is true. Knows is false for a node that
+// restarted at 08:31, or has pruned the tick. Such a node may have lost the record of a replica
+// that served this request.
 func readsForRequest(req script.Control, reads []vote.Read) []vote.Read {
 	reads = slices.Clone(reads)
 	for i := range reads {
@@ -105,8 +108,8 @@ func readsForRequest(req script.Control, reads []vote.Read) []vote.Read {
 // keepsTick reports whether a node has not pruned the tick scheduled at the given time, in ms.
 func keepsTick(r vote.Read, at int64) bool { return r.PrunedUpTo < at || r.Owner != "" }
 
-// isSuperseded reports whether any node records a rerun whose replaced token is larger than
-// req.Replaces. If req was served, that rerun may have overwritten the record of req's run.
+// isSuperseded reports whether any node records a rerun that replaces a newer run than req does. If
+// a replica has served req, that rerun may have overwritten the record of req's run.
 func isSuperseded(req script.Control, reads []vote.Read) bool {
 	return slices.ContainsFunc(reads, func(r vote.Read) bool {
 		_, replaces := parseRerun(r.Owner)
@@ -199,8 +202,9 @@ func readsOf(jobs []*script.Job, at int64) []vote.Read {
 	return reads
 }
 
-// DecideFirstRun is [vote.DecideTick] for a claim that serves no request. A rerun on any node makes
-// the tick taken (Q12), because its commit may have overwritten a record of the first run.
+// DecideFirstRun is [vote.DecideTick] for a claim that is neither a manual run nor a rerun. But the
+// tick also counts as taken if any node has the record of a rerun (Q12). The rerun may have
+// overwritten a record of the first run. The tick could then look free, and would run again.
 func DecideFirstRun(
 	reads []vote.Read, abandoned func(owner string) bool,
 ) (verdict vote.TickVerdict, owner, state string) {
@@ -241,8 +245,9 @@ func rerunCutoffs(jobs []*script.Job) (cutoffs map[int64]uint64) {
 	return cutoffs
 }
 
-// hideReplaced returns the nodes' records without the results and attempts below the cutoffs. It
-// does not modify jobs.
+// hideReplaced returns the nodes' records without the results and attempts that a rerun has
+// replaced. Those have a smaller fencing token than their tick's cutoff; see rerunCutoffs.
+// hideReplaced does not modify jobs.
 func hideReplaced(jobs []*script.Job, cutoffs map[int64]uint64) []*script.Job {
 	if len(cutoffs) == 0 {
 		return jobs
@@ -259,9 +264,10 @@ func hideReplaced(jobs []*script.Job, cutoffs map[int64]uint64) []*script.Job {
 			switch cutoff := cutoffs[t.At]; {
 			case t.Result.Fencing < cutoff:
 				job.Ticks[k].Result = script.RunResult{}
-			// A result "lost" stores the node's last attempt in its Err field; see commit.lua. If
-			// the node missed the rerun, that attempt belongs to the first run, and must be hidden
-			// too.
+			// When a tick is reported as lost, each node keeps the last attempt that it knows in
+			// the Err field of the result; see commit.lua. On a node that missed the rerun, that
+			// attempt belongs to the first run. Hide it, or the lost rerun would show the replica
+			// and the number of that attempt.
 			case t.Result.Outcome == script.OutcomeLost && t.LastAttempt().Fencing < cutoff: // Q18
 				job.Ticks[k].Result.Err = ""
 			}

@@ -2,9 +2,9 @@ package ledger
 
 import "time"
 
-// maxRetryAge is how long a run without a run lock still reads as retrying after its retry was due.
-// There is a limit because nothing shows whether the run's replica is alive. If the retry was due
-// at 03:01, the run reads as "no result" from 04:01 on.
+// maxRetryAge limits how long a run without a run lock reads as retrying. Nothing shows whether the
+// replica of such a run is alive, so a crashed run would otherwise read as retrying forever. If the
+// retry was due at 03:01, the run reads as "no result" from 04:01 on.
 const maxRetryAge = time.Hour
 
 // fillRetry adds the last failure of the job's function to the status of a run that may be in
