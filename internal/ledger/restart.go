@@ -12,20 +12,21 @@ import (
 // This file judges a tick from before a restart of most nodes, for which DecideLate returns
 // LateForgotten. In its examples, two of three nodes restart at 09:00.
 //
-// After such a restart, the records no longer prove what happened to the tick of 08:00. If a power
-// cut at 08:00 has prevented the run, the tick must be reported. But perhaps the tick ran on the
-// two nodes, and the third node was merely offline at 08:00. A report would then be false.
+// After such a restart, the records no longer prove what happened to the tick of 08:00. Suppose
+// that the third node has no result for it. Perhaps a power cut prevented the run, and the tick
+// must be reported. Or the tick ran with records on the two restarted nodes while the third node
+// was offline, and a report would be false. The functions here estimate which is the case.
 
 // LacksResult reports whether the result of the tick scheduled at the given time, in ms, is missing
 // although a node should have it. That requires all of the following:
 //
 //   - A node has kept its data, or has stored the schedule, since before the tick.
-//   - No node has pruned that period.
+//   - Each node that answered either has the tick, or has not pruned ticks of that age.
 //   - No node has a tick record that promises no result.
-//   - Later ticks do not show that the tick was handled.
+//   - Later ticks do not show that the tick was run or reported; see wasHandled.
 //
-// After a restart, a missing result proves nothing, because the restored data may be old. It is
-// still a reason to report the tick.
+// A missing result is only a sign that the tick did not finish, because a restarted node may have
+// loaded an old copy of its data. That sign is still a reason to report the tick.
 func (r Snapshot) LacksResult(at int64, description string) (lacks bool) {
 	for i, j := range r.nodes {
 		t, has := r.ticks[i][at]
@@ -40,8 +41,8 @@ func (r Snapshot) LacksResult(at int64, description string) (lacks bool) {
 }
 
 // shouldHaveResult reports whether a node's data goes back to before the given scheduled time, in
-// ms. If the node has no time of its last restart (j.Since is 0), it may have been emptied just
-// now. Only the age of its stored schedule can then show that its data is old enough.
+// ms. If j.Since is 0, the time of the node's last restart is unknown, and the node may have been
+// emptied just now. The result is then true only if the node stored the schedule before the tick.
 func shouldHaveResult(j *script.Job, description string, at int64) bool {
 	hadSchedule := scheduleSince(j, description) < at
 	hasOlderData := j != nil && j.Since > 0 && restoredSince(j) < at
@@ -56,12 +57,15 @@ const handledWithin = 2 * time.Minute
 // majority of the nodes restarted. If replicas ran the tick of 08:10, they have also run or
 // reported the tick of 08:00. A node that lacks the tick of 08:00 was then merely offline.
 //
-// But a handled tick had records on a majority. So if a majority has data from before the tick,
-// including data loaded from disk, and still lacks the tick, no replica handled it.
+// But a handled tick had records on a majority. So the result is false if a majority has data from
+// before the tick, including data loaded from disk, and still lacks the tick.
 //
-// This is an estimate, and can be wrong both ways for a replica that starts after the restart. A
-// frequent job's tick can stay unreported. A rare job's tick can be reported as lost, although it
-// ran or was reported before.
+// A replica that starts after the restart has only this estimate, which can be wrong in two ways:
+//
+//   - A frequent job usually has such a later tick. So a tick that no replica handled can stay
+//     unreported.
+//   - A rare job often has none. So a tick can be reported as lost, although it ran or was reported
+//     before.
 func (r Snapshot) wasHandled(at int64) bool {
 	restart := r.restartTime()
 	later := false
@@ -82,10 +86,12 @@ func (r Snapshot) wasHandled(at int64) bool {
 }
 
 // showsActiveReplica reports whether the tick t shows that, at its scheduled time, a replica was
-// able to handle earlier ticks. A tick of 08:10 is no such evidence in these cases:
+// able to run or report earlier ticks. Suppose that t is the tick of 08:10, and that the tick of
+// 08:00 is in question. Then t is no evidence in these cases:
 //
-//   - It was skipped. The run of 08:00 may have blocked it, and lasted until the nodes restarted.
-//   - It was reported as lost, or rerun. Either may have happened after the restart. A node may
+//   - t was skipped. The run of 08:00 may have caused that skip, and may have lasted until the
+//     nodes restarted.
+//   - t was reported as lost, or was rerun. Either may have happened after the restart. A node may
 //     have just a rerun's record or just its result, so both are checked.
 func showsActiveReplica(t script.Tick) bool {
 	skipped := t.Record.State == script.StateSkip || t.Result.Outcome == script.OutcomeSkip
@@ -97,10 +103,11 @@ func showsActiveReplica(t script.Tick) bool {
 // was over well before a majority of the nodes restarted. That node has merely missed the result or
 // the report.
 //
-// The proof is two later runs, such as the runs of 08:10 and 08:20. The run of 08:10 held the run
-// lock, so the run of 08:00 was over by then. The run of 08:20 started more than handledWithin
-// after the run of 08:10 had ended, so the replicas had time to handle the tick of 08:00. Skipped
-// ticks and runs after the restart do not count as such runs.
+// The proof is two later runs that began before the restart. A skipped tick is not a run. Suppose
+// that the given tick is that of 08:00, and that 08:10 and 08:20 have run. The run of 08:10 held
+// the run lock, so the run of 08:00 was over by then. The run of 08:20 started more than
+// handledWithin after the run of 08:10 had ended. So the replicas had time to retry or report the
+// tick of 08:00, if that was needed.
 func (r Snapshot) HasStaleRecord(at int64) bool {
 	isOpen := func(ticks map[int64]script.Tick) bool { return ticks[at].IsOpen() }
 	if !slices.ContainsFunc(r.ticks, isOpen) {

@@ -37,9 +37,9 @@ type unfinishedClaim struct {
 // its run of 08:00 is in progress, and it has just committed the tick of 09:00, which it will skip.
 //
 // Fencing tokens encode the time, and a replica takes the run lock right after its claim. The lock
-// therefore belongs to the last claim that precedes the lock, here the claim of 08:00. If no claim
-// precedes the lock, a fast clock has inflated the claims' tokens, and the lock belongs to the
-// first claim.
+// therefore belongs to the last claim whose token is not larger than the lock's token, here the
+// claim of 08:00. A fast clock can give all claims larger tokens than the lock has. The lock then
+// belongs to the first claim.
 func lockedTick(claims []unfinishedClaim) int64 {
 	var before, after unfinishedClaim
 	for _, c := range claims {

@@ -9,8 +9,8 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// This file decides which past ticks of a job count. That depends on how long the nodes have known
-// the job's schedule, including across restarts.
+// This file decides which past ticks of a job were really due, and so can have been missed. That
+// depends on how long the nodes have known the job's schedule, including across restarts.
 
 // ScheduleSince returns the time since which a majority of the nodes has stored the schedule with
 // this description, or the zero time. Earlier ticks were not missed, because no replica had the
@@ -43,15 +43,16 @@ func (r Snapshot) HasSchedule() bool {
 }
 
 // WasScheduled reports whether the job had a tick at the given time, in ms, that may still need to
-// run. A replica that starts at 08:00:05 asks this about the tick of 08:00, which must not run if
-// the job or its schedule is new in this deploy. All of the following must hold:
+// run. A replica that starts at 08:00:05 asks this about the tick of 08:00. That tick must not run
+// if the job or its schedule is new in this deploy. All of the following must hold:
 //
 //   - A replica had the schedule with this description before the tick was due.
 //   - The tick has no result.
 //   - No later tick has been committed.
 //
-// Replicas of the library's first release store no schedule. So an earlier run by such a replica
-// counts in place of the stored schedule, unless a later release has run the job too.
+// Replicas of the library's first release store no schedule. So the first condition also counts as
+// met if such a replica has run the job. This exception ends once a later release has run the job
+// too, because that release has stored its schedule.
 func WasScheduled(jobs []*script.Job, description string, at int64) bool {
 	r := Snapshot{nodes: jobs}
 	var ticks []script.Tick
@@ -123,14 +124,17 @@ func (r Snapshot) IsNewSince(at time.Time) bool {
 	})
 }
 
-// FirstVoteTime returns the time at which a majority of the nodes started voting, if the job is as
-// new as the nodes. Otherwise it returns the zero time. A new node votes only after a quarantine,
-// which lasts maxTTL.
+// FirstVoteTime returns the time at which a majority of the nodes started voting, if both the nodes
+// and the job are new. Otherwise it returns the zero time. A new node votes only after a
+// quarantine, which lasts maxTTL.
 //
-// Suppose that new nodes store a job at 08:00:01, and vote from 08:00:10 on. The ticks in between
-// do not count as missed. Nodes that have restarted look like new nodes, but after a restart those
-// ticks must be reported. So the result is zero if there is a sign of a restart: an older schedule,
-// an older tick, or a run that began well before 08:00:10.
+// Suppose that new nodes store a job at 08:00:01, and vote from 08:00:10 on. No replica can run the
+// ticks in between, and a first installation should not report them as missed. Restarted nodes have
+// the same quarantine, but then those ticks must be reported. So the result is zero if a node shows
+// that the job is not new:
+//
+//   - It has a schedule or a tick from more than twice maxTTL before 08:00:10.
+//   - Or it has a run that began more than a second before 08:00:10.
 func (r Snapshot) FirstVoteTime(maxTTL time.Duration) time.Time {
 	votes := timeOf(r.majority(func(j *script.Job) int64 { return (j.Since + maxTTL).Milliseconds() }))
 	if !r.IsNewSince(votes.Add(-2 * maxTTL)) {
@@ -146,10 +150,12 @@ func (r Snapshot) FirstVoteTime(maxTTL time.Duration) time.Time {
 	return votes
 }
 
-// mergeConflicts returns the newest record that live replicas have different schedules for the job.
-// It returns the zero value unless a majority of the nodes has such a record in force, because a
-// single node may have stale data or a wrong clock. It sorts the two sides by schedule, because the
-// nodes store them in the order of the last write.
+// mergeConflicts returns the newest of the nodes' conflict records. Such a record says that live
+// replicas have different schedules for the job. The result is zero unless a majority of the nodes
+// has a conflict in force, because a single node may have stale data or a wrong clock.
+//
+// The result has the two schedules in sorted order. On the nodes, their order depends on which was
+// written last.
 func mergeConflicts(jobs []*script.Job) (newest script.ScheduleConflict) {
 	nodes := 0
 	for _, j := range jobs {

@@ -54,7 +54,8 @@ func (r Snapshot) Answered() bool {
 }
 
 // PrunedUpTo returns the time up to which old ticks may be absent from the snapshot, because the
-// nodes pruned or did not list them. A majority has listed all later ticks.
+// nodes pruned them or left them out of their replies. For all later ticks, the replies of a
+// majority are complete.
 func (r Snapshot) PrunedUpTo() time.Time { return timeOf(r.majority(prunedUpTo)) }
 
 // prunedUpTo returns the latest time, in ms, for which a missing record on the node proves nothing.
@@ -103,8 +104,8 @@ func (r Snapshot) Tick(at int64, granted vote.Set) []LateRead {
 			since = restoredSince(j)
 		}
 		// A node that has pruned up to 08:30 still keeps a run of 08:00 that has no result; see
-		// drop.lua. The node counts as having the data for that tick, so a long run that crashes
-		// can still be retried.
+		// drop.lua. So such an open tick counts as kept. Otherwise a long run that crashes could
+		// not be retried, because DecideAttempt needs a majority that has data for the tick.
 		kept := prunedUpTo(j) < at || t.IsOpen()
 		reads[i] = LateRead{Forgot: since >= at && kept, Read: vote.Read{
 			Answered: true, Granted: granted.Has(i),
@@ -147,10 +148,13 @@ func (r Snapshot) Unfinished(until time.Time) (all []time.Time) {
 // mayBeOpenOnMajority reports whether a majority of the nodes has, or may have had, the tick's
 // record without a result. The argument at is the tick's scheduled time, in ms.
 //
-// Suppose that a manual run is committed on two nodes, and that one of them is then silent or
-// restarts empty. That node must count as having the record. Otherwise no replica would report the
-// run if the run's replica crashes. But if most nodes have restarted, the one remaining record is
-// no evidence, because its node may merely have missed the result.
+// A silent node, or a node that has restarted empty, counts as having the record. Suppose that a
+// manual run is committed on two nodes, that one of them restarts empty, and that the run's replica
+// crashes. A manual run is not in the schedule, so scans find it only through Unfinished. If the
+// restarted node did not count, no replica would report the run as lost.
+//
+// But if most nodes have restarted, they do not count. The one remaining record is then no
+// evidence, because its node may merely have missed the result.
 func (r Snapshot) mayBeOpenOnMajority(at int64) bool {
 	open := 0
 	restarted := 0
@@ -167,15 +171,15 @@ func (r Snapshot) mayBeOpenOnMajority(at int64) bool {
 	return open >= majority || mayHaveBeenOpen
 }
 
-// RunLockHolder reports whether the job's run lock may be held, and by which replica. The result
-// replica is an identity, or "" if the holder is unknown. A node whose dataset is younger than
-// maxTTL may have lost the lock's key, and counts as not read.
+// RunLockHolder reports whether the job's run lock may be held. It also returns the identity of the
+// replica that holds the lock, or "" if the holder is unknown. A node whose dataset is younger than
+// maxTTL may have lost the lock's key. If such a node has no key, it is treated like a silent node.
 //
 // This package has two rules for who holds a run lock:
 //
 //   - RunLockHolder decides whether a replica acts or waits, and counts a key only if a majority
-//     may have it. Suppose that a deploy ends a run at 03:01:00, and the release misses one of
-//     three nodes. That node keeps the key until 03:01:10, but any replica can take the lock at
+//     may have it. Suppose that a deploy ends a run at 03:01:00, and the lock's release misses one
+//     of three nodes. That node keeps the key until 03:01:10, but any replica can take the lock at
 //     once.
 //   - The history only displays a run, and counts a key on a single node. Suppose that a live run
 //     has its lock on two of three nodes, and one of them is emptied. The run must still show as
@@ -206,7 +210,7 @@ func (r Snapshot) RunLockHolder(maxTTL time.Duration) (replica string, busy bool
 }
 
 // RunLockTTL returns how long the replica's run lock lasts without a renewal, on the node where it
-// lasts longest. It returns 0 if no node shows that.
+// lasts longest. It returns 0 if no node has a TTL for a run lock of that replica.
 func (r Snapshot) RunLockTTL(replica string) (ttl time.Duration) {
 	for _, j := range r.nodes {
 		if j != nil && vote.Identity(j.Holder) == replica {
@@ -226,6 +230,8 @@ func (r Snapshot) HasRecord(at int64, replica string) bool {
 	return slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool {
 		owner := cmp.Or(ticks[at].LastAttempt().Owner, ticks[at].Record.Owner)
 		token := cmp.Or(ticks[at].LastAttempt().Fencing, ticks[at].Record.Fencing)
+		// The check of owner is only a precaution. Without it, a node that has no record would
+		// match if the argument replica were "".
 		return owner != "" && token >= r.cutoffs[at] && vote.Identity(owner) == replica
 	})
 }
@@ -258,18 +264,22 @@ func (r Snapshot) runsAfter(at int64) (runs []script.RunResult) {
 }
 
 // mayOverlap reports whether the tick with the given scheduled time, in ms, may have run without
-// the run lock. If a deploy adds OverlapAllow, a new replica can finish the tick of 08:10 while the
-// run of 08:00 continues. The end of the later run must not cause the run of 08:00 to be reported
-// as lost.
+// the run lock.
+//
+// Suppose that a deploy adds OverlapAllow during the run of 08:00. A new replica runs and finishes
+// the tick of 08:10, while the run of 08:00 continues. If HasRunAfter counted the run of 08:10, a
+// scan would conclude that the run of 08:00 no longer holds the lock, and would report it as lost.
 func (r Snapshot) mayOverlap(at int64) bool {
 	return slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool {
 		return ticks[at].Record.State == script.StateRun
 	})
 }
 
-// NewestFailed reports whether, on any node, the newest tick has failed, or was missed or lost. If
-// so, a job that has no further ticks stays longer, so that an operator sees the alert. Paused
-// ticks do not count, so a pause from 08:30 does not hide a failure of 08:00.
+// NewestFailed reports whether, on any node, the newest tick has failed, or was missed or lost.
+// Paused ticks are ignored, so a pause from 08:30 does not hide a failure of 08:00.
+//
+// The scheduler removes a job some time after the job's last tick. If NewestFailed is true, the
+// scheduler waits longer, so that an operator sees the alert.
 func (r Snapshot) NewestFailed() bool {
 	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
 		ticks := ticksOf(j)
