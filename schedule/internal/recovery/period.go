@@ -8,19 +8,24 @@ import (
 )
 
 // WithSpread delays each tick by an offset. The tick's period is its time without that offset. A
-// period must run only once, even if the offset changes. In the examples here, an hourly job gets
-// an offset of 29 s. A scan finds no run of 01:00:29, and must check whether the period has run at
-// 01:00. claim.lua makes the same check for on-time claims.
+// period must run only once, even if the offset changes. In the examples here, an hourly job had no
+// offset, and now has an offset of 29 s. A scan finds no run of 01:00:29, and must check whether
+// the period has already run at its former time, 01:00. claim.lua makes the same check for on-time
+// claims.
 //
 // There are two limits:
 //
 //   - A period can run twice if its first run has left the history, or if the answering nodes have
 //     lost both the record of that run and the old offset.
-//   - If the nodes restart at 01:00:10 and have no run of 01:00, the period is reported as lost.
+//   - If the nodes restart at 01:00:10 and have no record of 01:00, the scan cannot tell whether
+//     the period has run. The scan reports the period as lost, even if it never ran.
 
-// periodRecords returns the verdict on the period of t. The argument own is the verdict on t alone.
-// The result is LateClosed if the period was handled with another offset. It is LateUndecided or
-// LateForgotten if the period may have been handled so. Otherwise the result is own.
+// periodRecords returns the verdict on the period of t, whatever offset the period has run with.
+// The argument own is the verdict on the records of t alone. The result is:
+//
+//   - LateClosed if a replica has handled the period with another offset.
+//   - LateUndecided or LateForgotten if the nodes cannot show whether that has happened.
+//   - The argument own in all other cases.
 func (v *view) periodRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerdict {
 	offset := v.job.Spec.Bounds.Offset
 	if t.removed {
@@ -37,13 +42,16 @@ func (v *view) periodRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerd
 		case verdict == ledger.LateUndecided:
 			own = verdict // a silent node may complete that commit
 		case verdict != ledger.LateForgotten, slices.ContainsFunc(reads, hasRecord):
-			// 01:00 was handled, or one node has kept the record of 01:00 through a loss of data.
-			// So 01:00:29 must not run. If the run of 01:00 was interrupted, the scans recover that
-			// run under its own time, 01:00.
+			// Either a replica has taken the period at its former time, 01:00, or most nodes have
+			// lost their data but one node still has a record of 01:00. In both cases, t (01:00:29)
+			// must not run. If the run of 01:00 was interrupted, the scans recover that run under
+			// its own time, 01:00.
 			return ledger.LateClosed
 		case own == ledger.LateMissed:
-			// The nodes have lost the records of 01:00, and only an unfinished report or attempt is
-			// left. The period may have run, so it is reported and not caught up.
+			// Most nodes have lost their data for the former time, 01:00, and no node has its tick
+			// record. But a node still shows an unfinished report or attempt of 01:00, so the
+			// period may have run. So t (01:00:29) gets LateForgotten, and is not caught up as a
+			// missed tick.
 			own = verdict
 		}
 	}
@@ -55,9 +63,10 @@ func (v *view) periodRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerd
 
 func hasRecord(r ledger.LateRead) bool { return r.Owner != "" }
 
-// describedRecords is like periodRecords, but takes the former offsets from the descriptions of the
-// job's other schedules. That covers the periods whose records are gone, or were written without an
-// offset by an earlier version.
+// describedRecords is like periodRecords, but finds the former offsets in another way.
+// periodRecords reads them from the tick records. describedRecords reads them from the job's former
+// schedules, whose descriptions include the offset. That also works if a period's records are gone,
+// or if an earlier version wrote the records without an offset.
 func (v *view) describedRecords(t pastTick, own ledger.LateVerdict) ledger.LateVerdict {
 	for _, f := range v.lineage.all() {
 		other := v.lineage.others[f.Description]
@@ -65,9 +74,10 @@ func (v *view) describedRecords(t pastTick, own ledger.LateVerdict) ledger.LateV
 		if then.Equal(t.At) {
 			continue
 		}
-		// If 01:00 has left the history, its period counts as closed, but only if 01:00 was ever
-		// due. If the former schedule ended at 00:59:30, 01:00 was never due, and 01:00:29 must
-		// still run.
+		// Suppose that t is 01:00:29, and that its former time, 01:00, is so old that the nodes
+		// have pruned it from the history. The period then counts as closed, but only if the former
+		// schedule was still in force at 01:00, which formerTime checks. If that schedule ended at
+		// 00:59:30, nothing ran at 01:00, and 01:00:29 must still run.
 		isPruned := !then.After(v.PrunedUpTo())
 		if isPruned && v.lineage.formerTime(t.At).Equal(then) {
 			return ledger.LateClosed
@@ -78,17 +88,20 @@ func (v *view) describedRecords(t pastTick, own ledger.LateVerdict) ledger.LateV
 			return v.showsPeriod(r, then, other.Offset)
 		})
 		if !recorded {
-			// The verdict on a pruned time is not used. No node can ever decide that time, so t
-			// would stay open for good.
+			// No node shows that the period was handled at its former time. If the nodes have
+			// pruned that time (isPruned), its verdict must not replace the verdict on t. No later
+			// read could decide a pruned time, so t would stay open for good.
 			if own != ledger.LateMissed || isPruned || !mayHaveRunEarlier(f, other, t.At) {
 				continue
 			}
-			// The verdict on 01:00 applies to 01:00:29 too: a node that restarted at 01:00:10 has
-			// its data for 01:00:29, but may have lost a run of 01:00.
+			// Give t (01:00:29) the verdict on its former time (01:00). Suppose that most nodes
+			// have restarted at 01:00:10. They show that 01:00:29 has not run, but they may have
+			// lost a run of 01:00. A catch-up of 01:00:29 could then repeat the period.
 			//
 			// There is one exception. With a large offset, the former time can also be a tick of
-			// the present schedule. A run at that time belongs to another period. The verdict then
-			// applies only if it says that the nodes lack data or were not read.
+			// the present schedule. A run at that time belongs to another period, and must not
+			// close t. In that case, t gets the verdict only if the nodes lack data or were not
+			// read (inDoubt).
 			inDoubt := verdict == ledger.LateForgotten || verdict == ledger.LateUndecided
 			if inDoubt || !v.job.Spec.Has(then) {
 				own = verdict
@@ -106,17 +119,20 @@ func (v *view) describedRecords(t pastTick, own ledger.LateVerdict) ledger.LateV
 	return own
 }
 
-// showsPeriod reports whether r, a node's data for a former time, belongs to the schedule with the
-// offset formerOffset. For example, a record of 01:00 with an offset of 60 s belongs to the period
-// 00:59. It says nothing about the period 01:00 of a schedule without an offset.
+// showsPeriod reports whether a node's data shows that a former schedule handled its tick at the
+// time then. The argument r is the node's data for that time, and formerOffset is that schedule's
+// offset.
+//
+// Suppose that the former schedule had no offset, and that the record of 01:00 has an offset of
+// 60 s. That record belongs to the period 00:59, and says nothing about the period 01:00.
 func (v *view) showsPeriod(r ledger.LateRead, then time.Time, formerOffset time.Duration) bool {
 	offset := ledger.OffsetOf(r.Owner)
 	if r.Owner != "" && offset.Delay == formerOffset {
 		return true
 	}
-	// The offset is unknown if an earlier version wrote the record, or if the node has only the
-	// result. Such a run counts for the former schedule, unless the present schedule has a tick at
-	// the same time.
+	// The offset is unknown if an earlier version wrote the record, or if the node has a run result
+	// but no record. Such a run counts for the former schedule. But if the present schedule also
+	// has a tick at that time, the run may belong to that tick, and does not count.
 	wasHandled := r.Owner != "" || r.Ended
 	return wasHandled && !offset.Known && !v.job.Spec.Has(then)
 }

@@ -16,7 +16,8 @@ import (
 )
 
 // MaxRowAge is the age of the oldest tick of a row that a scan checks. The nodes are certain to
-// keep the record of a run for longer than that, so a finished row does not run again.
+// keep the record of a run for longer than that. If scans went further back, a tick whose record
+// has expired would look missed, and a finished row could run again.
 const MaxRowAge = claim.MinRecordTTL - 24*time.Hour
 
 // A Row is the part of a Job that comes from a source. The replica's copy of the job may be out of
@@ -61,8 +62,8 @@ func (r *Row) Confirm(at time.Time) {
 	}
 }
 
-// adoptRow records what this replica knows of a row's past without the nodes. old is the previous
-// Job of the name, or nil.
+// adoptRow records what this replica has itself seen of the row's past, which the nodes may not
+// know. The argument old is the previous Job with the same name, or nil.
 func (j *Job) adoptRow(old *Job) {
 	row := j.Row
 	added := j.Scanner.config.Clock.At(j.Added)
@@ -76,8 +77,8 @@ func (j *Job) adoptRow(old *Job) {
 	}
 	// Remember the ticks that were due just before this replica loaded the row. Suppose that a
 	// reminder for 09:00 is inserted at 08:59:58, and loaded at 09:00:05. Perhaps no replica knew
-	// the tick when it was due. This replica remembers it as unresolved, and so reports it even if
-	// the nodes lose all their data.
+	// the tick when it was due. This replica notes in its memory that the tick may not have run,
+	// and so reports the tick even if the nodes lose all their data.
 	for _, at := range j.Spec.DueTimes(row.Unseen.Add(-maxSinceLead), added).All {
 		wasDue := !at.After(added) && !at.Before(row.Since)
 		if wasDue && (old == nil || !old.Spec.Has(at)) {
@@ -86,9 +87,9 @@ func (j *Job) adoptRow(old *Job) {
 	}
 }
 
-// adoptFormer adds the schedule of old, the row's previous Job, to the row's former schedules. If
-// the row was invalid in between, the new Job inherits no ticks. The new Job still reports the
-// ticks that the previous Job missed.
+// adoptFormer adds the schedule of the row's previous Job, the argument old, to the row's former
+// schedules. If the row was invalid between the two Jobs, the new Job inherits no ticks. The new
+// Job still reports the ticks that the previous Job missed.
 func (j *Job) adoptFormer(old *Job, added time.Time) {
 	firstAdded := j.Scanner.config.Clock.At(cmp.Or(old.firstAdded, old.Added))
 	since := clock.Later(firstAdded, old.Row.Since.Add(-time.Millisecond))
@@ -122,12 +123,13 @@ func withNewest[T any](f T, older []T) []T {
 	return append([]T{f}, older[:min(len(older), script.MaxFormer-1)]...)
 }
 
-// confirmed reports whether the job is known to be current, as a job that is no row always is.
-// Otherwise it asks the source without blocking, and the answer causes a scan.
+// confirmed reports whether this replica's copy of the job is known to be current. For a job that
+// is not a row, the result is always true. If a row's last confirmation has expired, confirmed asks
+// the source without blocking, and returns false. The source's answer causes a scan.
 //
-// If the source fails several times in a row, only the first failure causes a scan. Otherwise the
-// replica would ask a failing source in a loop. The job is still scanned again later, because it
-// has open ticks.
+// If the source fails several times in a row, only the first failure causes a scan. Each scan asks
+// the source again, so the replica would otherwise ask a failing source in a loop. The job is still
+// scanned again later, because it has open ticks.
 func (j *Job) confirmed() bool {
 	row := j.Row
 	if row == nil {
@@ -135,9 +137,10 @@ func (j *Job) confirmed() bool {
 	}
 	row.mu.Lock()
 	defer row.mu.Unlock()
-	// The source need not be asked about a removed job. If an answer shows that the row has
-	// changed, the Job is removed first, and validUntil is extended afterwards. So validUntil alone
-	// does not show that this Job is current, and Removed is checked again.
+	// Removed is called twice on purpose. The first call only saves asking the source about a
+	// removed job. The second call covers a race. Suppose that an answer shows a changed row just
+	// after the first call. The Job is removed, and validUntil is then extended. Without the second
+	// call, the outdated Job would count as current.
 	if j.Host.Removed() || time.Now().Before(row.validUntil) {
 		return !j.Host.Removed()
 	}
@@ -164,22 +167,23 @@ func (j *Job) confirmed() bool {
 	return false
 }
 
-// rowStart returns the time after which the ticks of a row count. The argument known is the time
-// since which the nodes or this replica have had the schedule. If a row has a Since of 00:30 and is
-// first loaded at 03:10, its ticks count from 00:30.
+// rowStart returns the time after which the ticks of a row count, which means that they must be run
+// or reported. The argument known is the time since which the nodes or this replica have had the
+// schedule. The result can be earlier: if a row has a Since of 00:30 and is first loaded at 03:10,
+// its ticks count from 00:30.
 //
-// Ticks from before Row.FirstUse do not count through Since. Otherwise the first deploy with a
-// source would repeat the previous scheduler's work.
+// Since never moves the result back beyond Row.FirstUse. Otherwise the first deploy with a source
+// would repeat the previous scheduler's work.
 //
-// A tick goes unreported in these cases:
-//   - No replica knew the row when the tick was due, and Since does not cover the tick.
-//   - The row got a later Since with the same times while no replica could read it. That looks like
-//     a row that was disabled until the new Since. A replica that could read the row ignores such a
-//     Since, because many tables have only updated_at.
-//   - All replicas stopped before they had stored the row's schedule, or before they had stored
-//     that the schedule was changed and changed back.
-//   - A smaller spread moved the tick into the past, no replica could start or report it, and the
-//     former spread came back after the tick's time.
+// A missed tick goes unreported in these cases:
+//   - No replica knew the row when the tick was due, and the row has no Since from before the tick.
+//   - While no replica could read the row, an edit gave it a later Since and kept its times. That
+//     looks like a row that was disabled until the new Since. (A replica that could read the row
+//     ignores such a Since, because many tables use updated_at, which changes with every edit.)
+//   - All replicas stopped before they had stored the row's schedule on the nodes. The same holds
+//     if the schedule was changed and changed back, and they stopped before they had stored that.
+//   - An edit reduced the spread, and so moved the tick into the past. No replica could start or
+//     report the tick. Another edit restored the former spread after the tick's time.
 //   - All nodes lost their data, and no replica is left that saw the row appear. The other replicas
 //     only log a warning, because they would otherwise report every finished reminder.
 func (j *Job) rowStart(history func() ledger.JobHistory, known time.Time) time.Time {
@@ -193,14 +197,17 @@ func (j *Job) rowStart(history func() ledger.JobHistory, known time.Time) time.T
 	// between Since and that change ran under the other schedule. If the history has such a tick,
 	// the present schedule must not count from Since, or it would repeat that work.
 	ofOtherSchedule := func(t ledger.TickStatus) bool {
-		// Manual runs and reruns prove nothing, because an operator can ask for them at any time. A
-		// tick without a token was not committed.
+		// Manual runs and reruns do not show which schedule was in force, because an operator can
+		// ask for them at any time. A tick without a fencing token was not committed.
 		wasScheduled := !t.Manual && !t.Rerun && t.Token != 0
 		if !wasScheduled || !t.At.After(since) || t.At.After(known) {
 			return false
 		}
-		// The run is dated by Began and not by its fencing token, because a token follows the clock
-		// of the replica's machine.
+		// A run that began before the present schedule was known belongs to another schedule, even
+		// if the present schedule has the same tick. Began dates the run, and the fencing token
+		// does not, because a token follows the clock of the replica's machine. If that clock is
+		// slow, the row's first run would seem too early, and the ticks before that run would not
+		// count.
 		ended := t.Status == ledger.StatusDone || t.Status == ledger.StatusFailed
 		ranBeforeKnown := ended && t.Began.Add(time.Second).Before(known)
 		return ranBeforeKnown || !j.Spec.Has(t.At)
@@ -214,9 +221,11 @@ func (j *Job) rowStart(history func() ledger.JobHistory, known time.Time) time.T
 }
 
 // RowOwes reports whether this replica should claim a tick that was due before the replica had the
-// row. An example is 01:00, if the replica starts at 01:00:05. The tick must be after rowStart, or
-// be inherited. Neither the tick nor a later tick may be committed; manual runs do not count here.
-// RowOwes blocks while it reads the nodes.
+// row. An example is 01:00, if the replica starts at 01:00:05. RowOwes blocks while it reads the
+// nodes. The result is true if both of these hold:
+//
+//   - The tick is inherited, or is after the time that Job.rowStart returns.
+//   - No replica has committed the tick or a later tick. Manual runs are ignored.
 func (j *Job) RowOwes(ctx context.Context, at time.Time) bool {
 	r, _ := j.access.Engine.Jobs().ReadJob(ctx, j.name)
 	if !r.Answered() { // an empty history would make every tick look open
@@ -235,8 +244,9 @@ func (j *Job) RowOwes(ctx context.Context, at time.Time) bool {
 }
 
 // isFinishedRow reports whether the job is a row whose schedule had ended at least retireDelay
-// before this replica got it. A deploy must not bring such a job back. So the job is not announced,
-// and its delay before retiring counts from its last activity (see retireIfFinished).
+// before this replica got it. Every new replica loads such a row again, but a deploy must not make
+// the job look active again. So the job is not announced. Also, retireIfFinished counts the delay
+// before retiring from the job's last tick or run, and not from the first scan.
 func (j *Job) isFinishedRow() bool {
 	return j.Row != nil && j.Spec.HasEnded(j.Scanner.config.Clock.At(j.Added).Add(-retireDelay))
 }

@@ -45,9 +45,9 @@ func (a *RowAnnouncer) update(change func()) {
 	}
 }
 
-// Run announces rows until ctx ends. It goes through all rows in rounds, and a round can span
-// several loads of the source. After each load, Run refreshes the round's next rows: 200 for each
-// second since the previous load. So the cost of a load does not grow with the table.
+// Run announces rows until ctx ends. It works through a list of all rows (rowRound), which can take
+// several loads of the source. After each load, Run refreshes the next rows of that list: 200 rows
+// for each second since the previous load. So the cost of a load does not grow with the table.
 //
 // If a node may have lost its data, Run calls loadSoon, and refreshes all rows after that load.
 func (a *RowAnnouncer) Run(
@@ -120,8 +120,8 @@ func (r *rowRound) next(now time.Time, rows func() []*Job) ([]*Job, announceMode
 	return jobs, r.mode
 }
 
-// A dataset identifies the data of one node. It includes votesFrom, the end of the node's
-// quarantine, because a flush changes neither of the two IDs.
+// A dataset identifies the data of one node. A flush changes neither runID nor replicationID, but
+// it starts a new quarantine. So votesFrom, the end of the node's quarantine, reveals a flush.
 type dataset struct {
 	runID, replicationID string
 	votesFrom            int64
