@@ -17,8 +17,8 @@ type setbackLog struct {
 	nextWarning time.Time
 }
 
-// check logs a warning if ticks are blocked for more than ledger.MinSetback from now. It logs at
-// most once in setbackLogInterval.
+// check logs a warning if the argument blockedUntil, the time up to which no tick can run, is more
+// than ledger.MinSetback in the future. It logs at most once in setbackLogInterval.
 func (l *setbackLog) check(blockedUntil, now time.Time) {
 	if blockedUntil.Sub(now) <= ledger.MinSetback || time.Now().Before(l.nextWarning) {
 		return

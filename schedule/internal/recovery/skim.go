@@ -11,12 +11,13 @@ import (
 )
 
 // A scan reads a job's history from all nodes. That is too much load if each of fifty replicas does
-// it. So a replica that is not one of the job's watchers skims instead: it peeks at the expired
-// ticks of many jobs in one call. If a tick is neither closed nor running, the replica scans the
-// job at once. So reports and attempts are not delayed if the watchers have died.
+// it. So a replica that is not one of the job's watchers skims instead. It peeks at the ticks that
+// a scan would check (Job.expiredTicks), for many jobs in one call. If a tick is neither closed nor
+// running, the replica scans the job at once. So reports and attempts are not delayed if the
+// watchers have died.
 //
-// A scan itself cannot save load by asking fewer nodes, because a claim that has split the votes
-// leaves its record on only some nodes.
+// A scan cannot save load by asking fewer nodes. If rival claims split the votes, a claim's record
+// is on only some nodes, and such a scan could overlook the record.
 
 // skimState is the part of scanState that skims use.
 type skimState struct {
@@ -71,17 +72,19 @@ func (s *Scanner) skim(ctx context.Context, due []*Job) (rest []*Job) {
 	return rest
 }
 
-// finish schedules the job's next check, and returns true. seen has one sighting for each expired
-// tick. If the job needs a scan, finish returns false and schedules nothing.
+// finish completes the skim of one job. The argument seen holds one sighting for each tick in
+// k.expired. If the job needs a scan, finish returns false. Otherwise it schedules the job's next
+// check, and returns true.
 func (k skim) finish(seen []roster.Sighting, now time.Time) bool {
 	j, state := k.job, &k.job.state.skim
 	closed, wait := len(seen), maxIdleInterval // closed counts the ticks before a running one
 	for i, s := range seen {
 		switch {
 		case closed < i && s.State != script.StateSkip:
-			// The run of 01:00 seems to hold the run lock, but 02:00 was not skipped. The same
-			// replica may hold the lock for 02:00 instead, and the run of 01:00 may be lost. So the
-			// job needs a scan. If 02:00 was skipped, there is no such doubt.
+			// An earlier tick, say 01:00, looks running, and this tick, 02:00, was not skipped. A
+			// peek shows only which replica holds the run lock, and not for which tick. The run of
+			// 01:00 may be lost, while the same replica holds the lock for 02:00. Only a scan can
+			// tell. If 02:00 was skipped, it has no run that could hold the lock.
 			return false
 		case s.State == script.StateOnce && s.LockTTL > 0:
 			closed = i
@@ -104,13 +107,15 @@ func (k skim) finish(seen []roster.Sighting, now time.Time) bool {
 	case !k.nextExpiry.IsZero():
 		wait = min(wait, max(k.nextExpiry.Sub(now), minScanInterval)+j.watchJitter())
 	case closed == len(seen) && !state.succeeded:
-		// The job's last tick is closed, but no skim has seen it succeed. A scan must find out
-		// whether the tick failed, because that decides when the job may retire. While the last
-		// tick is still running, neither this case nor the next applies, and the skims go on.
+		// The schedule has no more ticks. Its final tick is closed, but no skim has seen that tick
+		// succeed. A scan must find out whether the tick failed, because a failure delays the job's
+		// retirement. While the final tick is still running, closed is less than len(seen), and the
+		// skims go on.
 		return false
 	case closed == len(seen):
-		// The job's last tick has succeeded. No scan need follow, so the skim must retire the job.
-		// Otherwise the finished job would stay on this replica.
+		// The schedule has no more ticks, and its final tick has succeeded. This replica may never
+		// scan the job again, so the skim must retire the job. Otherwise the finished job would
+		// stay on this replica.
 		j.retireIfFinished(ledger.Snapshot{}, now)
 	}
 	if !state.scanned { // the watchers may be dead, and this replica may replace one
@@ -125,14 +130,15 @@ func (j *Job) isClosed(s roster.Sighting) bool {
 	if s.Outcome != "" { // a further attempt can be interrupted too, and a report can be unfinished
 		return s.Outcome != script.OutcomeTry && s.Outcome != script.OutcomeLost
 	}
-	// A run under OverlapAllow (StateRun) promises no result. But if the job has a timeout, a scan
-	// reports a run that has no result after that time, so the tick is not closed yet. A job
-	// without a history stores no results, so none of its runs is ever overdue.
+	// The record of a run under OverlapAllow (StateRun) normally closes the tick, even without a
+	// result. But if the job has a timeout, a scan must report a run that still has no result after
+	// the timeout. So the tick is not closed yet. That does not apply to a job without a history,
+	// which never stores results.
 	mayBeOverdue := s.State == script.StateRun && j.MaxRunTime > 0 &&
 		j.Ticks.Recorder.KeepsResults()
 	awaitsResult := script.PromisesResult(s.State) || mayBeOverdue
-	// A record of an abandoned claim does not close the tick. If the replies to this replica's
-	// commit were lost, the tick has a record but has not run. No other replica can know that, so
-	// this replica must scan the job.
+	// A record does not close the tick if this replica has abandoned the claim that wrote it.
+	// Suppose that this replica commits a tick, gets no replies, and gives up. The tick has a
+	// record, but has not run. No other replica can know that, so this replica must scan the job.
 	return s.Owner != "" && !awaitsResult && !j.Claimer.IsAbandoned(s.Owner)
 }

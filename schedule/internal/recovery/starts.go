@@ -16,8 +16,8 @@ type lastStart struct {
 	closed  bool // the attempt has finished, or was reported
 }
 
-// startCounts holds how often a job's newest ticks have started. It keeps closed ticks too, because
-// a loss of data can open them again.
+// startCounts holds how often a job's newest ticks have started. It keeps closed ticks too. After
+// the nodes have lost data, a closed tick can look unfinished, and would otherwise start again.
 type startCounts struct {
 	mu   sync.Mutex // guards byID
 	byID map[int64]lastStart

@@ -39,20 +39,23 @@ func (w *waitedTicks) has(id int64) bool {
 }
 
 // mayWait reports whether t may be waiting for a run. A scan must check such a tick even within its
-// Grace, so that the tick starts as soon as the run ends. If the claim of 01:00 has met a run, the
-// nodes have found the tick due. It then counts as due even while this replica's clock still shows
-// 00:59:59.
+// Grace, so that the tick starts as soon as the run ends.
+//
+// A tick in j.waited counts even if this replica's clock shows that it is not due yet. The tick's
+// claim has already met a run, and the nodes accept no claim before the tick is due by their
+// clocks.
 func (j *Job) mayWait(t pastTick, now time.Time) bool {
 	return j.policy.waitForRun && (!t.At.After(now) || j.waited.has(t.ID()))
 }
 
-// metRun reports whether t, which has not run, was due during a run. Any of these shows that:
+// metRun reports whether t, which has not run, was due during a run. Any one of these signs is
+// enough:
 //
-//   - This replica's claim met the run lock.
-//   - Another replica has listed the tick as waiting. The list is needed because the history does
-//     not show the lock of a dead replica, and because a long run can drop out of the history.
-//   - The history shows the run. This is the only sign if no replica has claimed the tick, as
-//     during a shutdown.
+//   - This replica's claim of t found the run lock held.
+//   - Another replica has listed t as waiting. The list is needed because the history does not show
+//     the lock of a dead replica, and because a long run can drop out of the history.
+//   - The history shows the run. This is the only sign if no replica has claimed t, as during a
+//     shutdown.
 func (j *Job) metRun(r ledger.Snapshot, history func() ledger.JobHistory, t pastTick) bool {
 	if !j.policy.waitForRun {
 		return false
@@ -98,6 +101,8 @@ func (j *Job) isReplaced(history ledger.JobHistory, t pastTick) bool {
 }
 
 // mayHaveDelayed reports whether a tick may be waiting for the run of g, which has just ended.
+// Ticks wait only under OverlapWait, so the check of waitForRun merely saves other jobs a needless
+// scan.
 func (j *Job) mayHaveDelayed(g *claim.Grant) bool {
 	return j.policy.waitForRun && j.Scanner.config.Clock.Now().Add(minPassInterval).After(g.Next)
 }

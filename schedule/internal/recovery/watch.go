@@ -10,9 +10,11 @@ import (
 )
 
 // This file decides when a job is scanned while one of its runs may be in progress. A replica scans
-// the job a fixed time (watchDelay) after the run's last sign of life. That sign is the run's
-// scheduled time, or the last renewal of its run lock. With the default TTL, the times from the
-// death of the run's replica to the next attempt or the report add up as follows:
+// the job a fixed time (watchDelay) after the run's last sign of life, plus a random jitter. That
+// sign is the run's scheduled time, or the last renewal of its run lock.
+//
+// Suppose that the replica with the run dies. With the default TTL, the time until the next
+// attempt, or until the tick is reported as lost, adds up as follows:
 //
 //	              delay  jitter  then wait for                        total
 //	next attempt  10 s   0.5 s   MinAttemptDelay + youngestHeadStart  18.5 s
@@ -22,17 +24,17 @@ import (
 // wait minPassInterval for its pass. If the claim for the attempt or the report fails, the next
 // pass repeats the claim.
 //
-// With another healthy replica and nodes that answer promptly, a tick is reported within these
-// times. A TTL below 10 s counts as 10 s.
+// With another healthy replica and nodes that answer promptly, a tick is reported within the times
+// below. "The replica" is the one that runs the tick. A TTL below 10 s counts as 10 s.
 //
-//   - The tick's replica dies during the run: TTL + 30 s.
+//   - The replica dies during the run: TTL + 30 s.
 //   - The replica dies, and the job's ticks are at most 30 s apart: TTL + 50 s.
 //   - The replica dies within 40 s of RunNow or of a change of the schedule: TTL + 50 s. If Redis
 //     forbids Pub/Sub, the same holds within 40 s of Trigger or Rerun.
-//   - The replica dies, and after restarts only a minority of the nodes has the tick's record:
-//     TTL + 30 s after Grace ends. A further attempt also waits for Grace.
-//   - The replica dies, and only the other replicas had changed the job to OverlapAllow before the
-//     tick: two minutes after Grace ends.
+//   - The replica dies, and nodes have restarted, so that only a minority has the tick's record:
+//     TTL + 30 s after Grace ends. A further attempt also waits for the end of Grace.
+//   - The replica dies, and ran the tick without OverlapAllow, while the other replicas already had
+//     that option: two minutes after Grace ends.
 //   - The replica dies, and the job is Unaligned: two minutes after the interval and Grace have
 //     ended.
 //   - No replica ran the tick: two minutes after Grace ends or the next tick is due.
@@ -45,10 +47,12 @@ const (
 	attemptWatchDelay, attemptWatchJitter = 10 * time.Second, 500 * time.Millisecond
 	lostWatchDelay, lostWatchJitter       = 20 * time.Second, 3 * time.Second
 
-	// youngestScanInterval is the time between two scans on the youngest replica, while a run with
-	// several attempts is in progress. Shutdown releases a run lock before the lock expires, so the
-	// run can be interrupted at any time. The youngest replica should start the next attempt, and
-	// so must not notice the interruption much later than the other replicas.
+	// youngestScanInterval is the time between two scans on the youngest replica, which is the one
+	// that started last. It applies while a run is in progress that can get a further attempt.
+	//
+	// The youngest replica should start that attempt, so it must not notice an interruption much
+	// later than the other replicas. It cannot wait for the run lock to expire, because Shutdown
+	// can release the lock at any time.
 	youngestScanInterval = 2 * time.Second
 )
 
@@ -69,8 +73,9 @@ func (j *Job) watchJitter() time.Duration {
 }
 
 // watchesStarts reports whether scans check ticks before their onTimeUntil, to find interrupted
-// runs early. That is useful only if the job's runs start at the scheduled time and promise a
-// result.
+// runs early. They always do if a tick can get a further attempt. Otherwise an early check is
+// useful only if the job's runs start at the scheduled time, and if a missing result means that a
+// run is lost. A missing result does not mean that under OverlapAllow, or without a history.
 func (j *Job) watchesStarts() bool {
 	if j.policy.attempts > 1 {
 		return true
@@ -94,8 +99,9 @@ func (j *Job) untilRunCheck(r ledger.Snapshot, holder string) time.Duration {
 	return j.untilLockCheck(cmp.Or(r.RunLockTTL(holder), j.access.TTL))
 }
 
-// nextTickCheck returns when the job must be scanned for the tick that expires at nextExpiry, or
-// the zero time if that tick can wait for a regular scan.
+// nextTickCheck returns when the job must be scanned to check its next tick, or the zero time if
+// that tick can wait for a regular scan. The arguments ticks and nextExpiry are the results of
+// expiredTicks.
 func (j *Job) nextTickCheck(
 	r ledger.Snapshot, ticks []pastTick, nextExpiry, now time.Time,
 ) time.Time {
@@ -105,8 +111,9 @@ func (j *Job) nextTickCheck(
 	case !j.isFrequent(ticks):
 		return nextExpiry.Add(j.watchJitter())
 	case len(r.Unfinished(now)) > len(r.Unfinished(ticks[len(ticks)-1].At)):
-		// A frequent job is scanned only every few ticks, but this read shows that a newer run is
-		// in progress.
+		// A frequent job is normally scanned only every few ticks. But this read shows an
+		// unfinished run that is newer than the ticks that the scan has checked. That run may die,
+		// so schedule a scan by the expiry of its run lock.
 		holder, _ := r.RunLockHolder(j.access.MaxTTL)
 		return clock.Later(nextExpiry, now.Add(j.untilLockCheck(r.RunLockTTL(holder))))
 	}
