@@ -17,9 +17,9 @@ import (
 
 // A Host connects a Job to its Scheduler.
 type Host interface {
-	// Start calls the function claim, unless the job's row has changed or the Scheduler is shutting
-	// down. Start then begins the run, which calls Job.Call and releases the grant's slot. The
-	// channel done receives the run's error.
+	// Start claims a tick by calling its argument claim, and then begins the run. It does neither
+	// if the job's row has changed, or if the Scheduler is shutting down. The run calls Job.Call,
+	// and releases the grant's slot. The returned channel receives the run's error.
 	Start(
 		ctx context.Context, claim func(context.Context) (*claim.Grant, error),
 	) (done <-chan error, err error)
@@ -41,16 +41,16 @@ type JobConfig struct {
 	Timeout time.Duration // of a run
 }
 
-// An Origin is what a replica saw of a row before the row got its present Since. It is zero for a
-// job that is no row, and if the replica has seen nothing that explains the Since.
+// An Origin is what a replica saw of a row before the row got its present Since. The Origin is zero
+// if the job is not a row, or if the replica has seen nothing that explains the Since.
 type Origin struct {
 	Edited  *Job      // the row's job before an edit, which gives up no period
 	Invalid bool      // the row was present, but invalid
 	Absent  time.Time // when the last load without the row ended
 }
 
-// A Job has a replica's copy of one checkpoint, and moves the stored one. Its methods may be called
-// concurrently.
+// A Job is one job with a checkpoint, on one replica. It keeps the replica's copy of the
+// checkpoint, and moves the checkpoint in the Store. Its methods may be called concurrently.
 type Job struct {
 	driver *Driver
 	config JobConfig
@@ -88,9 +88,12 @@ func (d *Driver) NewJob(config JobConfig, origin Origin) *Job {
 	switch {
 	case config.Since.IsZero():
 	case !j.absent.IsZero() && j.absent.Sub(config.Since) < maxSinceLag:
-		// The row was absent before its Since: the Source lacked the row at 11:00, and the row now
-		// has a Since of 11:30. With a Since of 10:30, the row might have been edited first and
-		// removed later. Job.checkAbsence decides that case.
+		// The row returns from an absence, so its next period starts at its Since. For example, the
+		// Source lacked the row at 11:00, and the row now has a Since of 11:30. The margin
+		// maxSinceLag allows for a row that becomes visible a few seconds after its Since.
+		//
+		// A Since of 10:30 would prove nothing: the row may have been edited at 10:30, and removed
+		// only afterwards. Job.checkAbsence decides about such a row.
 		j.setEnabled(config.Since)
 	case origin.Edited != nil:
 		j.inherit(origin.Edited)
@@ -106,27 +109,35 @@ func (j *Job) inherit(old *Job) {
 	now := j.now()
 	switch stop := p.stop(); {
 	case !stop.IsZero() && stop.Before(since) && !j.config.Spec.HasEnded(since):
-		// The row stopped at 10:30, and the edit renews it. The row counts as absent from 10:30 to
-		// 11:30. This case excludes a row that was to stop only at 11:45, which was never absent.
-		// It also excludes a row that the edit leaves stopped, which has not returned.
+		// The row reached its WithStopAt at 10:30, and the edit renews it. So the row counts as
+		// absent from 10:30 to 11:30.
+		//
+		// The test of stop.Before excludes a row that was to stop only at 11:45, and so was never
+		// absent. The test of HasEnded excludes a row that is still stopped after the edit.
 		j.setEnabled(since)
 	case p.enabled.After(now):
 		// The row was to return at a Since in the future, which the edit corrects.
 		j.setEnabled(since)
 	case !p.enabled.IsZero():
-		// The row returned at 11:10, but its checkpoint has not moved yet, as while the database is
-		// down. Its next period must still start at 11:10.
+		// The row returned from an absence at 11:10, but its checkpoint has not moved to 11:10 yet,
+		// for example because the database is down. In spite of the edit, the row's next period
+		// must start at 11:10.
 		j.setEnabled(clock.Earlier(p.enabled, since))
 	}
-	// With a former plan, the job keeps the ticks before Since that both schedules have. In two
-	// cases the job gets no former plan. If an operator lowers Since for a backfill, the former
-	// plan would still limit the backfill to the old Since. And a Since of tomorrow suspends the
-	// row until then, so no earlier tick may be kept.
+	// The rest of this function keeps the old plan as j.former. The job then still runs the owed
+	// ticks from before its Since, if both schedules have them. The old plan is not kept in two
+	// cases:
+	//
+	//   - The edit lowers Since, as for a backfill. The old plan would keep the backfill from
+	//     reaching back before the old Since.
+	//   - The new Since is in the future, such as tomorrow. That suspends the row until tomorrow,
+	//     so no earlier tick may run.
 	if since.Before(p.since) || isAhead(since, now) {
 		return
 	}
-	// The plans from earlier edits matter only while one of their ticks is owed. They are dropped
-	// if a loaded checkpoint shows that none is owed. An estimate cannot show that.
+	// Drop the plans from before the previous edit if the job owes none of their ticks. Only a
+	// loaded checkpoint can show that. Before the first load, old.checkpoint returns just an
+	// estimate.
 	if c, loaded := old.checkpoint(); loaded && !c.owesBefore(p.earliest()) {
 		p.former = nil
 	}

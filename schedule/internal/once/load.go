@@ -12,10 +12,13 @@ import (
 
 // This file covers a Job's copy of its checkpoint. The examples are about an hourly job.
 
-// historyPatience is how long a new job waits for its history before it stores its first checkpoint
-// without the history. A job that gains WithExactlyOnce needs the history to continue from its last
-// tick. But until its checkpoint is stored, a crash loses the job's ticks. So the job does not wait
-// for the end of an outage of Redis.
+// historyPatience is how long a new job waits for the nodes to return its history. After that time,
+// the job stores its first checkpoint without knowing the history.
+//
+// The job waits because it may just have gained WithExactlyOnce, and must then continue from the
+// last tick in its history. The wait is limited because only a stored checkpoint records which
+// ticks are owed. If the replica crashed during a long outage of Redis, the ticks that had become
+// due during the wait could be lost.
 const historyPatience = 30 * time.Second
 
 var errNoQuorum = errors.New("no answer from Redis")
@@ -41,15 +44,16 @@ func (j *Job) setCopy(c Checkpoint) {
 	j.copy = c
 	j.loaded = true
 	if since := j.enabled.Load(); since != nil && c.hasReached(*since) {
-		// The gap is stored. If an operator now lowers the checkpoint for a backfill, the replica
-		// must not move it forward to that Since again.
+		// The checkpoint has reached the Since at which the row was enabled again, so forget that
+		// time. Otherwise, if an operator later lowered the checkpoint for a backfill, this replica
+		// would raise the checkpoint to that time again.
 		j.enabled.Store(nil)
 	}
 }
 
 // load reads the stored checkpoint into the copy. It warns if the checkpoint has vanished, has
-// moved back, or is in the future. Each load offers the Store a checkpoint, which the Store inserts
-// if the job has none.
+// moved back, or is in the future. Each load also passes an initial checkpoint to the Store, which
+// inserts that checkpoint if the job has none.
 func (j *Job) load(ctx context.Context) (c Checkpoint, err error) {
 	if err := j.driver.loadFirstUse(ctx); err != nil {
 		return c, err
@@ -81,9 +85,11 @@ func (j *Job) load(ctx context.Context) (c Checkpoint, err error) {
 }
 
 // noteChange warns if a load shows that the checkpoint had vanished, or has moved back. If the load
-// shows a new commit, noteChange leaves the check of that commit to loop.explainMove. c is the
-// loaded checkpoint, known is the copy from before the load, and replacement is the checkpoint that
-// the load has offered to the Store.
+// shows a new commit, noteChange records the commit in j.unexplained. loop.explainMove later checks
+// that a replica of this service has made that commit.
+//
+// The argument c is the loaded checkpoint, and known is the copy from before the load. The argument
+// replacement is what the Store was to insert if the job had no checkpoint.
 func (j *Job) noteChange(p plan, known, replacement, c Checkpoint) {
 	switch {
 	case c.equal(replacement):
@@ -113,27 +119,30 @@ func (j *Job) update(known, c Checkpoint) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.loaded && !j.copy.equal(known) && j.copy.Done.After(c.Done) {
-		// The load read 09:00, and the tick of 10:00 has committed before the answer arrived.
-		// Storing the answer would make that tick look owed.
+		// Keep the copy, which has advanced during the load. Suppose that the load reads a Done of
+		// 09:00, and that the tick of 10:00 commits before the load's answer arrives. Storing the
+		// answer would make 10:00 look owed again.
 		return
 	}
 	j.setCopy(c)
 }
 
-// checkAbsence finds out whether a row was absent before its Since, and if so records that in
-// j.enabled. It asks the nodes only if the Since leaves out an owed tick, and this replica does not
-// already know the reason.
+// checkAbsence finds out whether a row was absent before its Since. If so, checkAbsence stores the
+// Since in j.enabled. It asks the nodes only if the checkpoint owes a tick from before the Since,
+// and this replica does not know whether an edit or an absence has raised the Since.
 func (j *Job) checkAbsence(ctx context.Context, p plan, c Checkpoint) error {
 	seen := j.absent.After(c.Done)
 	if !seen && !j.absent.IsZero() {
-		// The absence that this replica saw is too old to count. The Source lacked the row at
-		// 08:30, but the row is done through 09:00. So other replicas have had the row since 08:30,
-		// and its Since may come from an edit.
+		// Forget an absence that this replica saw before the checkpoint's Done. Suppose that the
+		// Source lacked the row at 08:30, but the row is done through 09:00. Then the row was back
+		// by 09:00, and other replicas ran it. Its present Since may come from a later edit, which
+		// must leave no gap.
 		j.enabled.Store(nil)
 	}
-	// Do not ask the nodes if this replica knows that the row was present, or knows when it
-	// returned. A row that was invalid from 09:30 to 11:30 was present. But it has no runs, so the
-	// nodes would show it as absent.
+	// Do not ask the nodes if this replica already knows the answer: the row was present
+	// (j.present), or it was absent until a known time (j.enabled). The nodes could be wrong. A row
+	// that was invalid from 09:30 to 11:30 counts as present, but has no runs in that time. From
+	// the nodes' records, the row would seem to have been absent.
 	if j.present || j.enabled.Load() != nil {
 		return nil
 	}
@@ -179,13 +188,14 @@ func (j *Job) firstCheckpoint(ctx context.Context, p plan) (Checkpoint, error) {
 	if last = p.lastPlainTick(read.Runs().All); last.IsZero() {
 		return c, nil
 	}
-	// The job gains WithExactlyOnce, and its last plain tick was 09:00. The job continues from
-	// 09:00, or it would repeat all ticks since its Since. But a row that was absent from 09:00
-	// until a Since of 11:30 starts at 11:30.
+	// The job gains WithExactlyOnce. If its last plain tick was 09:00, its checkpoint must continue
+	// from 09:00. With c, the checkpoint of a new job, a row would repeat all ticks from its Since
+	// on. The exception is a row that was absent from 09:00 until a Since of 11:30. That row gets
+	// c, and so starts at 11:30.
 	//
-	// The call of owesBefore checks that the Since leaves out a tick after 09:00, which wasAbsent
-	// takes for granted. Without that check, a row with a Since of yesterday could pass for absent,
-	// and would repeat its ticks from yesterday on.
+	// wasAbsent assumes that a tick lies between 09:00 and the Since, so owesBefore checks that
+	// first. Otherwise a row with a Since of yesterday could be taken for absent, get c, and repeat
+	// its ticks from yesterday on.
 	if had := p.unbounded().through(last); had.owesBefore(p.earliest()) &&
 		p.wasAbsent(had, read, j.config.Ticks.Recorder.Description(), j.absent.After(last)) {
 		return c, nil
@@ -222,8 +232,8 @@ func (j *Job) assumeReported(ctx context.Context) {
 }
 
 // awaitsSince reports whether the job is a new row whose Since is in the future. Such a row gets no
-// checkpoint yet: the Since may still change, and a checkpoint would make the start of the first
-// period final. awaitsSince may read the nodes.
+// checkpoint yet, because the application may still change the Since. Once a checkpoint is stored,
+// the start of the first period can no longer change. awaitsSince may read the nodes.
 func (j *Job) awaitsSince(ctx context.Context) bool {
 	if !isAhead(j.config.Since, j.now()) {
 		return false
@@ -241,8 +251,8 @@ func (j *Job) awaitsSince(ctx context.Context) bool {
 }
 
 // readHistory reads the job's records from the nodes. It first waits until fewer than
-// maxHistoryReads such reads are in progress, and fails only if ctx ends during that wait. So the
-// caller must check whether a quorum has answered.
+// maxHistoryReads such reads are in progress, and returns an error only if ctx ends during that
+// wait. A failed read returns no error, so the caller must check Snapshot.Answered.
 func (j *Job) readHistory(ctx context.Context) (ledger.Snapshot, error) {
 	select {
 	case j.driver.historyReads <- struct{}{}:
