@@ -121,8 +121,9 @@ func (j *Job) WarnIfAbandoned(ctx context.Context) {
 	}
 }
 
-// FailureAttrs returns the attributes for the log line of an attempt that has just failed. It
-// returns none if the tick is not the oldest owed one, because no retry follows then.
+// FailureAttrs returns the attributes for the log line of an attempt that has just failed. The
+// attributes describe the retry. Only the oldest owed tick is retried, so FailureAttrs returns nil
+// for any other run, such as a manual run.
 func (j *Job) FailureAttrs(at time.Time, attempt int) []any {
 	owed := j.Owed()
 	if !owed.Oldest.Equal(at) {

@@ -9,12 +9,16 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
-// This file computes where periods start. It is pure.
+// This file computes where periods start. It is pure. The examples are about an hourly job.
 //
 // The rule is that each period starts where the last one ended, so that no time is billed twice or
-// left out. The hard cases are those in which the checkpoint does not say where that was: it is
-// new, it has vanished, or Since or WithStartAt gives up time. The examples are about an hourly
-// job. A "plain" run is one without WithExactlyOnce, so it has moved no checkpoint.
+// left out. The checkpoint's Done usually gives that time. There are three hard cases:
+//
+//   - The job has no checkpoint yet.
+//   - The job's checkpoint has vanished.
+//   - The job's Since or WithStartAt says that some time after Done must not be covered.
+//
+// A "plain" run is one without WithExactlyOnce, so it has moved no checkpoint.
 
 // maxPeriod is the longest time between two scheduled times: that of February 29, with a margin.
 const maxPeriod = 10 * 365 * 24 * time.Hour
@@ -47,10 +51,12 @@ func (p plan) initial() Checkpoint {
 	case p.since.After(c.Done):
 		return p.startingAt(c, p.since)
 	}
-	// The job has a WithStartAt but no Since, or its Since is further back than a new job reaches
-	// (plan.start). The first period starts no earlier than the last scheduled time up to Done.
-	// Otherwise, with a Since of last month, that period would cover all ticks that are too old to
-	// run.
+	// Two kinds of jobs get here: a job with a WithStartAt but no Since, and a row whose Since is
+	// so old that plan.start leaves out its first ticks. The first period starts at the last
+	// scheduled time at or before c.Done, unless Since is later.
+	//
+	// Suppose that a new row has a Since of last month. Only the ticks of the last six days run
+	// (maxReach). A first period from Since would also cover the weeks before those ticks.
 	return p.startingAt(c, clock.Later(p.since, p.lastTime(c.Done)))
 }
 
@@ -65,14 +71,15 @@ func (p plan) continuing(c Checkpoint, runs []ledger.Run) Checkpoint {
 	for _, r := range slices.Backward(runs) {
 		switch at := p.scheduledTime(r); {
 		case at.After(c.Done):
-			// Ignore this run, which facts.ranPlain handles. This replica got the job at 09:59, and
-			// an old replica has since run the tick of 10:00. Starting the period at that run would
-			// put Done just before Next. That form requests a backfill, so the tick would run
-			// twice.
+			// Ignore a run after c.Done, which facts.ranPlain handles. Suppose that this replica
+			// gets the job at 09:59, so that Next is 10:00. A replica without checkpoints then runs
+			// the tick of 10:00. Starting the period at that run would set Done to 09:59:59.999.
+			// But a Done that is 1 ms before Next requests a backfill, so 10:00 would run again.
 		case r.HasCheckpoint:
-			// The hourly job ran at 09:00, was retired, and returns at 12:30. The deletion of its
-			// checkpoint has given up the ticks in between, so its period starts at 12:00 instead
-			// of 09:00.
+			// The job has had a checkpoint before. Suppose that the job ran at 09:00, and that an
+			// operator then removed it and deleted its checkpoint. The deletion gives up the ticks
+			// that follow. If the job is added again at 12:30, its first period therefore starts at
+			// 12:00, and not at 09:00.
 			return p.startingAt(c, clock.Later(at, p.lastTime(c.Done)))
 		case !r.Manual:
 			// The job gains WithExactlyOnce, and continues from its tick of 09:00. A plain manual
@@ -85,15 +92,18 @@ func (p plan) continuing(c Checkpoint, runs []ledger.Run) Checkpoint {
 }
 
 // lastPlainTick returns the tick from which a job continues when it gains WithExactlyOnce. That is
-// the newest tick that had a plain run, or that was left out on purpose, as during a pause. The
-// result is zero if there is no such tick since WithStartAt, or if a later run had a checkpoint.
+// the newest tick in runs, not counting manual runs and missed ticks. A tick that was left out on
+// purpose, as during a pause, does count.
+//
+// The result is zero if there is no such tick, if the tick precedes WithStartAt, or if that tick or
+// a later run had a checkpoint.
 func (p plan) lastPlainTick(runs []ledger.Run) time.Time {
 	for _, r := range slices.Backward(runs) {
 		switch at := p.scheduledTime(r); {
 		case r.HasCheckpoint, at.Before(p.spec.Bounds.StartAt):
-			// There is no tick to continue from. Either the job has had a checkpoint before, so
-			// WithExactlyOnce is not new. Or the job last ran at 09:00, and its WithStartAt of
-			// 12:00 gives up the time in between.
+			// There is no tick to continue from. If the run had a checkpoint, the job is not
+			// gaining WithExactlyOnce now. If the run was at 09:00 and WithStartAt is 12:00, the
+			// job must not continue from 09:00, because WithStartAt gives up the ticks in between.
 			return time.Time{}
 		case r.Manual:
 			// It had no period; see continuing.
@@ -121,17 +131,24 @@ func (p plan) scheduledTime(r ledger.Run) time.Time {
 // replacement returns what to store in place of a checkpoint that has vanished. The argument known
 // is this replica's copy of that checkpoint.
 //
-// A checkpoint can vanish for two reasons, which the replica cannot distinguish. A failover of the
-// database can lose a new checkpoint, and then no tick may be lost. An operator can delete a
-// checkpoint, and then no tick that has committed may run again. So the replica stores its copy if
-// that is safe, and otherwise gives up the due ticks.
+// A checkpoint can vanish for two reasons, which the replica cannot distinguish:
 //
-// That has limits:
+//   - A failover of the database has lost a new checkpoint. The job's owed ticks must still run.
+//   - An operator has deleted the checkpoint. No tick that has committed may run again.
 //
-//   - A checkpoint that is lost after its first commit looks deleted, so replicas only warn.
-//   - A period that has just committed can repeat if the checkpoint is deleted while replicas have
-//     the job. It can also repeat if a retired job returns between a manual run and its next tick.
-//   - If the checkpoint is deleted after the job was removed, no replica logs the gap.
+// So the result is usually the copy. If the copy could repeat a tick or block the job
+// (plan.isUnsafeToStore), the result instead gives up the ticks that are due.
+// plan.mayHaveLostReminder describes one further exception.
+//
+// This rule has limits:
+//
+//   - If a failover loses a checkpoint that has already had a commit, the loss looks like a
+//     deletion. Replicas then only log a warning.
+//   - If an operator deletes the checkpoint while replicas still have the job, a period that has
+//     just committed can be covered again.
+//   - A period can also be covered again if a job has a manual run, is removed together with its
+//     checkpoint, and is added again before its next tick.
+//   - If an operator removes the job and then deletes its checkpoint, no replica logs the gap.
 func (p plan) replacement(known Checkpoint, now time.Time) Checkpoint {
 	if p.mayHaveLostReminder(known) {
 		return p.initial().asReplacement()
@@ -147,12 +164,13 @@ func (p plan) replacement(known Checkpoint, now time.Time) Checkpoint {
 // its checkpoint. A reminder is a one-time job with a single time.
 //
 // Suppose that a reminder is created at 09:00:00, and commits at once. A failover at 09:00:30 loses
-// its checkpoint and all that it wrote. The copy still says that it is done, so storing the copy
-// would lose the reminder. It must run again, as it would on a replica that has no copy.
+// the checkpoint, and also the data that the run wrote. The replica's copy still shows the reminder
+// as done, so storing the copy would lose the reminder. The reminder must run again, as it would on
+// a replica that has no copy.
 //
-// Now suppose that the reminder is due only at 09:05. When it commits, its checkpoint is older than
-// maxStandbyLag, and so too old for a failover to lose. If that checkpoint vanishes, an operator
-// has deleted it, and the reminder must not run again.
+// Now suppose that the same reminder is due only at 09:05. By then its checkpoint is older than
+// maxStandbyLag, so a failover can no longer make the checkpoint vanish. If the checkpoint does
+// vanish, an operator has deleted it, and the reminder must not run again.
 func (p plan) mayHaveLostReminder(known Checkpoint) bool {
 	if !p.spec.HasOneTick() {
 		return false
@@ -179,10 +197,11 @@ func (p plan) isUnsafeToStore(known Checkpoint, now time.Time) bool {
 	// through 09:00, and it is 10:05. Another replica may have committed the tick of 10:00 before
 	// the deletion. At 09:55 no tick is due, so the copy is safe.
 	isTickDue := late >= 0
-	// A copy that shows no commit is stored even if a tick is due. Suppose that an hourly row is
-	// created at 09:59:30, and a failover loses its checkpoint. The replica notices only at 10:00.
-	// Done is not a scheduled time, which shows that the checkpoint was new. Discarding this copy
-	// would lose the row's first tick.
+	// The exception is a copy from before the job's first commit, which is stored even if a tick is
+	// due. The Done of such a copy is usually not a scheduled time. Suppose that an hourly row is
+	// created at 09:59:30, which becomes its Done. A failover loses the checkpoint, and the replica
+	// notices only at 10:00. If the copy counted as unsafe, the replica would give up the row's
+	// first tick.
 	hasCommit := !p.spec.HasOneTick() && p.spec.Has(known.Done)
 	return isTickDue && hasCommit
 }
@@ -209,10 +228,12 @@ func (p plan) stop() time.Time {
 	return p.spec.Bounds.StopAt
 }
 
-// leavesRest reports whether WithStopAt is the first scheduled time after t, as in a rename.
-// Suppose that an hourly job stops under its old name at 12:00. It leaves the period from 11:00 to
-// 12:00 to the job with the new name. A manual run under the old name at 11:30 would then bill half
-// an hour twice.
+// leavesRest reports whether the job's WithStopAt is the first scheduled time after t. If the job
+// is being renamed, the time after t then belongs to the new name.
+//
+// Suppose that an hourly job stops under its old name at 12:00, and that t is 11:00. The tick of
+// 12:00 runs under the new name, and covers 11:00 to 12:00. A manual run under the old name at
+// 11:30 would bill 11:00 to 11:30 a second time, so Job.admitManual refuses that run.
 func (p plan) leavesRest(t time.Time) bool {
 	stop := p.stop()
 	p.spec.Bounds.StopAt = time.Time{}
@@ -224,13 +245,14 @@ func (p plan) isOldName(other spec.Bounds, _ time.Time) bool {
 	return other.StopAt.Equal(p.spec.Bounds.StartAt)
 }
 
-// isNewName reports whether another job starts where this job stops, and continues this job's
-// periods, as in a rename. The arguments are the bounds and the Since of the other job.
+// isNewName reports whether another job looks like this job under a new name: the other job starts
+// where this job stops, and continues this job's periods. The arguments are the bounds and the
+// Since of the other job.
 //
-// If this job is hourly and stops at 12:00, the first period under its new name starts at 11:00.
-// For that, the other job needs a Since of 11:00, or no Since. Checking the Since rules out the row
-// of another customer that also starts at 12:00. Such a row must not block a manual run of this
-// job.
+// Suppose that this job is hourly, and stops at 12:00. Under the new name, the first period must
+// start at 11:00, so the other job must have a Since of 11:00, or no Since. Without the check of
+// Since, another customer's row that happens to start at 12:00 would be taken for the new name.
+// Job.admitManual would then refuse a manual run of this job.
 func (p plan) isNewName(other spec.Bounds, since time.Time) bool {
 	if !other.StartAt.Equal(p.stop()) {
 		return false
@@ -243,31 +265,35 @@ func (p plan) dropsTicks(c Checkpoint) bool {
 	return c.owesBefore(clock.Later(p.original().earliest(), p.spec.Bounds.StartAt))
 }
 
-// isReplacedByEdit reports whether an edit has replaced all ticks that the checkpoint owes before
-// the row's Since, as far as this replica knows. The argument oldest is the result of plan.oldest.
+// isReplacedByEdit reports whether the checkpoint owes ticks from before the row's Since, but an
+// edit has removed all of them from the schedule, as far as this replica knows. The argument oldest
+// is the result of plan.oldest.
 //
-// For example, a row is done through 09:00, and owes 10:00. At 10:30 it becomes daily at 15:00.
-// decide then raises Next to 15:00 and keeps Done, so that the next period starts at 09:00.
+// Suppose that an hourly row is done through 09:00, and owes 10:00. At 10:30, an edit makes the row
+// daily at 15:00. The result is true, so the function decide raises Next to 15:00. Done stays, so
+// the next period starts at 09:00.
 //
-// The function decide prefers that move to any run. So isReplacedByEdit must be false after the
-// move, or the replica would repeat the move forever, and never run a tick.
+// The function decide makes that move before it starts any run. So the result must be false after
+// the move, or the replica would repeat the move forever, and never run a tick.
 func (p plan) isReplacedByEdit(c Checkpoint, oldest time.Time) bool {
 	owesBeforeSince := c.owesBefore(p.earliest())
-	// If the row is changed to every second hour, it keeps the tick of 10:00. That tick must run. A
-	// move would leave Next at 10:00, and so be repeated forever.
+	// The new schedule may keep an owed tick, which must then run. Suppose that an hourly row owes
+	// 10:00, and is changed at 10:30 to every second hour. The oldest tick is still 10:00. A move
+	// would leave Next at 10:00, and so would be repeated forever.
 	keepsOwedTick := oldest.Before(p.earliest())
 	if !owesBeforeSince || keepsOwedTick {
 		return false
 	}
-	// If the edit sets a later WithStartAt, the owed ticks are given up, and Next must not move.
-	// plan.previous needs the old Next to see that ticks were given up. After a move, the next
-	// period would cover their time.
+	// Next must not move if the edit sets a WithStartAt that is after Next. Such an edit gives up
+	// the owed ticks with their periods. plan.previous detects that case by comparing Next with
+	// WithStartAt. If Next were raised, the next period would cover the ticks that were given up.
 	if c.owesBefore(p.spec.Bounds.StartAt) {
 		return false
 	}
-	// Next must not move during a backfill. For a backfill from 06:00, an operator lowers both
-	// Since and the checkpoint. A replica may read the lowered checkpoint while it still has the
-	// old Since. Raising Next would then erase the request, and the earlier ticks would not run.
+	// Next must not move during a backfill. Suppose that an operator lowers both Since and the
+	// checkpoint to 06:00. A replica may read the lowered checkpoint while it still has the old
+	// Since. If that replica raised Next, the checkpoint would no longer request a backfill, and
+	// the ticks before the old Since would not run.
 	return !p.isBackfilling(c)
 }
 
@@ -281,20 +307,23 @@ func (p plan) previous(c Checkpoint) time.Time {
 	if p.awaitsStartAt(c) || givesUpOwedTick {
 		start = clock.Later(start, p.lastTime(startAt.Add(-ms)))
 	}
-	// A row was created at 09:30, and is backfilled from 06:00. Its first period must start at
-	// 09:30, or it would cover hours in which the row did not exist.
+	// Start the period at the row's Since, if the row did not exist or was absent before that time.
+	// Suppose that a row was created at 09:30, and an operator lowers its Done to 06:00 for a
+	// backfill. A period from 06:00 would cover hours in which the row did not exist.
 	if since := p.resumesAt(c); since.After(start) {
 		start = clock.Earlier(since, p.oldest(c).Add(-ms)) // Since can be the tick itself
 	}
 	return start
 }
 
-// awaitsStartAt reports whether the next period waits for WithStartAt, instead of starting at Done.
+// awaitsStartAt reports whether the next period starts at the last scheduled time before
+// WithStartAt, instead of at Done.
 //
-// The checkpoint of a new job ignores WithStartAt, which may still be corrected. Suppose that an
-// hourly job is renamed at 12:00, and the new name is deployed at 09:20. The new name's checkpoint
-// is done through 09:00, but the old name runs through 11:00. A first period from 09:00 would bill
-// those two hours twice.
+// The first checkpoint of a job ignores WithStartAt, because the application may still correct that
+// time. Suppose that an hourly job is to change its name at 12:00. A job with the new name and a
+// WithStartAt of 12:00 is deployed at 09:20, so its checkpoint is done through 09:00. But the old
+// name still runs the ticks of 10:00 and 11:00. A first period from 09:00 would bill those two
+// hours twice.
 func (p plan) awaitsStartAt(c Checkpoint) bool {
 	ended := p.ended(c)
 	startsLater := p.spec.Bounds.StartAt.After(ended)
@@ -303,9 +332,9 @@ func (p plan) awaitsStartAt(c Checkpoint) bool {
 	if !startsLater || startsAtSince {
 		return false
 	}
-	// The period waits for WithStartAt only if Done was passed without a commit. If a manual run
-	// has committed at 09:30, the next period must start at 09:30. Otherwise no run would cover the
-	// time from 09:30 to 11:00.
+	// The result is true only if no commit has set Done (plan.isPassed). Suppose that WithStartAt
+	// is 12:00, and that a manual run has committed at 09:30. The next period must start at 09:30.
+	// If it started at 11:00, no run would cover the time from 09:30 to 11:00.
 	return p.isPassed(c.Done)
 }
 

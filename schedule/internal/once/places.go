@@ -21,12 +21,14 @@ func (p places) release() {
 
 // pools returns the pools in which the next attempt needs a place, in the order of taking them.
 //
-// Suppose that a replica has eight slots, and twelve jobs whose runs fail after an hour. Their
-// retries may use only four slots (the pool retries), or no healthy job would run. Ticks that have
-// failed twice or more may use only three of those four (the pool failing). So a tick that has
-// failed only once is retried soon.
+// Suppose that a replica has eight slots, and twelve jobs whose runs fail after an hour. If their
+// retries could use all slots, no healthy job would run. So a retry needs a place in d.retries,
+// which has four places. A tick that has failed at least twice also needs a place in d.failing,
+// which has three. That leaves one place in d.retries for ticks that have failed only once, so that
+// those ticks are retried soon.
 //
-// A first attempt that hangs looks like a long run, so only its timeout limits it.
+// The pools do not help against a first attempt that hangs, because it looks like a long run. Only
+// the run's timeout limits such an attempt.
 func (l *loop) pools() (pools []*slots.Pool) {
 	d, failures := l.driver, l.attempts.count+l.attempts.probes
 	if failures > 1 {

@@ -8,8 +8,9 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
-// maxReach is how far into the past a job without a checkpoint owes ticks. An operator can
-// therefore delete the checkpoint of a one-time job after a week, and the job does not run again.
+// maxReach is how far into the past a job without a checkpoint owes ticks. It is less than a week,
+// so that an operator can delete the checkpoint of a one-time job a week after its run. The job's
+// tick is then too old to be owed, and does not run again.
 const maxReach = 6 * 24 * time.Hour
 
 // A plan computes the ticks of a job on this replica. It is pure.
@@ -26,11 +27,13 @@ type plan struct {
 // earliest returns the first scheduled time that the row's Since allows.
 func (p plan) earliest() time.Time { return wholeMs(p.since.Add(-p.delay)) }
 
-// after returns the first tick after the millisecond of t, or gocronx.Never. A time before the
-// row's Since is a tick only if the former plan has it too.
+// after returns the first tick after t, or gocronx.Never. It compares whole milliseconds. A time
+// before the row's Since is a tick only if the row's schedules before and after an edit (p.former
+// and p) both have that time.
 //
 // Suppose that an hourly row owes 10:00 and 11:00, and at 11:30 is changed to every 40 minutes.
-// Both schedules have 10:00, so that tick stays. The new time 10:40 was never due, and is no tick.
+// Both schedules have 10:00, so that tick stays. Only the new schedule has 10:40, so 10:40 was
+// never due, and is not a tick.
 func (p plan) after(t time.Time) time.Time {
 	from, earliest := wholeMs(t).Add(ms), p.since.Add(-p.delay)
 	// Search for a time before Since that both schedules have, by advancing each schedule in turn
@@ -69,11 +72,13 @@ func (p plan) nextDue(now time.Time) time.Time { return p.due(p.after(now.Add(-p
 // start returns the time after which the ticks of a new job, or of a new schedule, are owed. The
 // argument done is the checkpoint's Done, or zero for a new job.
 //
-// A row's ticks count from its Since, but reach back no further than maxReach, or than the first
-// use of the store. For a recurring job, start ignores a Since that Done has passed. Suppose that a
-// daily row is done through 03:00, and a deploy at noon moves it to 04:00. A Since of last year
-// says nothing about that change. So the new schedule counts from noon, or the tick of 04:00 would
-// also run that day.
+// A row's ticks count from its Since. But they reach back no further than maxReach, and no further
+// than the first use of the store.
+//
+// If a recurring job has no Since, or is already done through its Since, its ticks count from when
+// this replica got the schedule. Suppose that a daily row with a Since of last year has run at
+// 03:00 today. A deploy at noon moves the tick to 04:00. If the new schedule counted from the
+// Since, today's 04:00 would be owed, and the row would run twice today.
 func (p plan) start(done time.Time) time.Time {
 	since := wholeMs(p.since).Add(-ms)
 	if !p.spec.IsOneTime() && !since.After(done) {

@@ -9,8 +9,9 @@ import (
 )
 
 // This file keeps a replica from claiming ticks while it cannot write to the database, as when it
-// is connected to a standby. That replica's failed attempts would prolong the backoff of all
-// replicas, and could replace the result of a committed tick.
+// is connected to a standby. Each attempt of such a replica would fail, and so prolong the backoff
+// of all replicas. A standby that lags can also show a committed tick as owed. The failed attempt
+// would then replace that tick's success on the nodes.
 
 var errProbe = errors.New("schedule: this transaction only checks that the checkpoint can move")
 
@@ -28,14 +29,18 @@ func (l *loop) canCommit(ctx context.Context, f facts, at time.Time) bool {
 		// The replica has just committed the previous tick. So a backfill needs only one probe.
 		return true
 	case f.lacksCommit():
-		// The nodes show a commit of 10:00, but the checkpoint says 09:00. This may be a backfill,
-		// or the replica may read a standby that lags. A probe shows whether the replica can write.
+		// Warn, and go on to the probe. The nodes show a commit of 10:00, but the checkpoint is
+		// done only through 09:00. Either an operator has requested a backfill, or this replica
+		// reads from a standby that lags. On a standby, the probe fails.
 		l.warnOf(movedBack, "done", f.checkpoint.Done)
 	case !l.refused.Load() && !l.driver.refused.Load():
-		// No probe is needed if both this job's last transaction and the replica's last transaction
-		// could begin. The replica's flag detects a standby, which refuses all jobs: after one job
-		// has failed, the others probe before they claim. The job's flag detects a stalled replica,
-		// whose open transaction blocks only this job while the others commit.
+		// No probe is needed if the last transaction of this job (l.refused) and the last
+		// transaction of any job (l.driver.refused) could both begin.
+		//
+		// l.driver.refused detects a standby, which refuses all jobs: after one job has failed, the
+		// other jobs probe before they claim. l.refused detects a fault of this job alone: another
+		// replica has stalled in an open transaction, which locks this job's checkpoint. The other
+		// jobs still commit then, and so keep clearing l.driver.refused.
 		return true
 	}
 	err := callStore(ctx, func(ctx context.Context) error {

@@ -2,9 +2,9 @@ package once
 
 import "context"
 
-// A Purpose says why Store.Advance is called, so that a Store can choose how long the call waits
-// for other ticks. The Purpose travels in the context, and thus passes through a user's wrapper of
-// the Store.
+// A Purpose says why Store.Advance is called. A Store that limits its open transactions can use the
+// Purpose to let some calls begin without waiting for running ticks. The Purpose is a value of the
+// context, so it reaches the Store even if a user has wrapped the Store.
 type Purpose int
 
 // The purposes.

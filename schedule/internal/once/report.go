@@ -87,9 +87,9 @@ func (r *reporter) run(ctx context.Context) {
 	}
 }
 
-// take removes and returns the jobs whose look is due, and returns the time until the next look. If
-// no look was planned at all, the result more is false, and take records that the goroutine of
-// reporter.run ends.
+// take removes from r.looks the jobs that are due to be checked, and returns them. It also returns
+// the time to wait until the next job is due. If r.looks was already empty, the last result is
+// false. take has then cleared r.running, so reporter.run must return.
 func (r *reporter) take(now time.Time) (jobs []*Job, wait time.Duration, more bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -128,8 +128,11 @@ func (r *reporter) send(ctx context.Context, jobs []*Job) {
 	}
 }
 
-// next returns the report that a job needs now, if any, and plans the next look. A job needs a
-// report after its first load, because the checkpoint may have been edited while no replica was up.
+// next returns the report that a job needs now, if any. While the job owes ticks, next also
+// schedules the job's next check.
+//
+// A job that has no earlier report (j.reported) needs one as soon as it is loaded, even if it owes
+// nothing. An operator may have edited the checkpoint while no replica was up.
 func (r *reporter) next(j *Job) (report script.OwedReport, needed bool) {
 	asOf := j.copyAsOf.Load() // before the copy is read
 	c, loaded := j.checkpoint()
@@ -152,9 +155,10 @@ func (r *reporter) next(j *Job) (report script.OwedReport, needed bool) {
 		// An estimate that owes nothing must not replace another replica's report.
 		return report, false
 	}
-	// After a failed run, the history shows the run's tick as owed until a report says otherwise.
-	// The replica of that run may be the only one that knows whether the tick is still owed. So
-	// that replica reports even if it is not a watcher.
+	// Usually only the job's watchers send reports. But a replica whose run has failed sends a
+	// report in any case. After a failed run, the history shows the run's tick as owed until a
+	// report says otherwise. The replica of that run may be the only one that knows whether the
+	// tick is still owed.
 	failed := j.runFailed.Swap(false)
 	if !failed && last.stillHolds(content, now) {
 		return report, false
@@ -180,9 +184,10 @@ func (r lastReport) stillHolds(content reportContent, now time.Time) bool {
 	return !expired && r.written != 0 && content == r.content
 }
 
-// isWorthReporting reports whether a job owes more than a healthy tick that has just become due. A
-// tick of 10:00 that runs until 10:00:20 causes no report. A tick of a paused job is reported at
-// once.
+// isWorthReporting reports whether the owed ticks of a job need a report. They do, unless the job
+// owes a single tick that has had no error, and has been due for less than MaxQuietDelay. So a tick
+// of 10:00 that runs until 10:00:20 causes no report. If the job is paused, even a single tick is
+// reported at once.
 func (j *Job) isWorthReporting(owed Owed, now time.Time) bool {
 	if owed.Ticks > 1 || owed.Cause != "" || now.Sub(owed.Due) >= ledger.MaxQuietDelay {
 		return true
@@ -191,7 +196,8 @@ func (j *Job) isWorthReporting(owed Owed, now time.Time) bool {
 }
 
 // reportGivenUp stores on the nodes that the ticks from first through last were given up. It waits
-// for the write, so that the caller's next read shows those ticks, but for at most NodeTimeout.
+// for the write, so that the caller's next read shows those ticks as given up. The wait takes at
+// most NodeTimeout.
 func (j *Job) reportGivenUp(first, last time.Time) {
 	record := script.GivenUp{TickList: j.plan().list(first, last), When: j.now().UnixMilli()}
 	record.Before = last.UnixMilli() + 1

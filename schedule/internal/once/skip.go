@@ -27,8 +27,8 @@ func (j *Job) Skip(ctx context.Context, through time.Time) error {
 		case err != nil:
 			return err
 		case c.equal(to):
-			// The last move has committed, but its answer was lost. The ticks must still be
-			// reported.
+			// The call of j.move in the previous iteration returned an error, but its transaction
+			// has committed. So the ticks are given up, and Skip must still report them.
 			j.reportSkipped(p.oldest(from), p.ended(from), p.ended(to))
 			return nil
 		case p.oldest(c).After(through):
