@@ -23,8 +23,8 @@ type Quarantine struct {
 	maxTTL time.Duration // the largest MaxTTL that the node knows
 }
 
-// exempt is the value of Quarantine.left for a node that votes whatever the largest MaxTTL is: its
-// guard is off, or an operator has admitted it.
+// exempt is the value of Quarantine.left for a node that has no quarantine, however large a MaxTTL
+// becomes known. Either the node's guard is off, or an operator has admitted the node.
 const exempt = math.MinInt64 / 2
 
 // QuarantineOf returns what a reply to a vote request says about the node's quarantine.
@@ -56,9 +56,13 @@ func (e *env) maxTTLExcess(maxTTL time.Duration) time.Duration {
 	return max(0, e.commands.LargestMaxTTL()-maxTTL)
 }
 
-// CheckVote returns a *WaitError if the reply to a vote request shows a quarantine. If the node
-// itself has refused the vote, CheckVote also suspends further requests for the key briefly. sentAt
-// is the start of the round, by the local monotonic clock.
+// CheckVote returns a *WaitError if the reply to a vote request shows that the node is in
+// quarantine. There are two cases:
+//
+//   - The node has refused the vote. CheckVote then also suspends requests for the key briefly.
+//   - The node has voted, but too early for a larger MaxTTL that this client knows; see Quarantine.
+//
+// The argument sentAt is the start of the round, by the local monotonic clock.
 func (g *Guard) CheckVote(key string, reply script.Reply, sentAt time.Duration) (err error) {
 	refused := reply.Letter == script.Quarantined
 	if reply.Since != 0 {
@@ -103,8 +107,8 @@ type WaitError struct {
 	Left    time.Duration // until the node votes, by its clock, from the time of its reply
 	Stepped bool          // the node's clock was stepped; otherwise it has a new dataset
 
-	// Larger is the MaxTTL of another client, if that lengthens the quarantine. Own is then this
-	// client's MaxTTL, or 0 for a read-only client.
+	// If another client's larger MaxTTL lengthens the quarantine, the field Larger holds that
+	// MaxTTL. The field Own then holds this client's MaxTTL, or 0 for a read-only client.
 	Larger, Own time.Duration
 
 	byRunID bool // the node has no master_replid
@@ -113,8 +117,8 @@ type WaitError struct {
 	sealedMark
 }
 
-// sealedMark lets this module recognize a WaitError, and read its cause. The alias keeps the field
-// unexported.
+// sealedMark is embedded in WaitError, so that this module can recognize the error and read its
+// cause. An embedded field has the name of its type, so this alias keeps that field unexported.
 type sealedMark = sealed.Box[redisnode.Quarantined]
 
 const (

@@ -50,10 +50,12 @@ func (g *Guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) err
 		return err
 	}
 	id, off := g.expected()
-	// A void call has set its key, because ql:node still had the old ID. Such a call is retried
-	// only if the server has kept its data under the new ID, as after a remote backup. The retry
-	// then wins the vote. Otherwise the server may have restarted from an old snapshot, and the
-	// call may have got a stale fencing token.
+	// Do not retry a void call, unless the server has kept all its data under the new ID.
+	//
+	// A call is void here if its script found the expected ID in ql:node and set the lock's key,
+	// but the INFO after it showed a new ID. If only the ID has changed, as after a backup, the
+	// retry wins the vote. But the server may instead have restarted from an old snapshot. The call
+	// may then have got a stale fencing token, so it must not become a vote.
 	if changed && !g.wasKeptFrom(batch.Identity) {
 		retry = slices.DeleteFunc(retry, func(i int) bool { return batch.Calls[i].Void })
 	}
