@@ -18,9 +18,9 @@ type Settings struct {
 	Prefix      string        // of all keys
 	Clock       clock.Clock
 
-	// MaxNodeTimeout is how long one node may take to answer, if it is larger than NodeTimeout.
-	// NodeTimeout then has only one use: after a majority has answered, it is the shortest time
-	// that a call waits for the other nodes.
+	// If MaxNodeTimeout is larger than NodeTimeout, one node may take as long as MaxNodeTimeout to
+	// answer. NodeTimeout then has only one use: after a majority has answered, it is the shortest
+	// time that a call waits for the other nodes.
 	MaxNodeTimeout time.Duration
 
 	// Guard enables the restart guard: a node that lost its data does not vote for MaxTTL.
@@ -36,8 +36,9 @@ type Settings struct {
 	// not start its quarantine.
 	ReadOnly bool
 
-	// Joining holds the nodes that count towards the size of a majority, but are never contacted.
-	// The other nodes must be a majority. Every request to a joining node fails.
+	// Joining holds nodes that are never contacted, so every request to them fails. They are still
+	// included in the number of nodes, of which a lock needs a majority. So more than half of all
+	// nodes must not be joining.
 	Joining vote.Set
 
 	// OnLocalClockStep is called when this machine's clocks were paused for d, as when the machine
@@ -47,18 +48,20 @@ type Settings struct {
 	// Warn is called with a warning about a node, once for each text.
 	Warn func(node int, text string)
 
-	// OnHandshake is called after the first handshake with a node, with the argument first set. It
-	// is called again when the node is in a new quarantine, but not before the last reported
-	// quarantine was due to end. The argument left is the time until the node votes.
+	// OnHandshake is called after the first handshake with a node, and the argument first is then
+	// true. It is called again when the node is in a new quarantine, but not before the end of the
+	// quarantine that the previous call has reported. The argument left is the time until the node
+	// votes.
 	OnHandshake func(node int, left time.Duration, first bool)
 
-	// OnReplicaCount is called with a node's recorded number of Redis replicas. It is called when
-	// the node first has a Redis replica, and when the node votes again with fewer than before.
+	// OnReplicaCount is called when a node first has a Redis replica, and when a node votes again
+	// with fewer Redis replicas than it had. The arguments before and now are the old and the new
+	// recorded number of Redis replicas.
 	OnReplicaCount func(node, before, now int)
 
-	// OnMissingReplicas is called instead of Warn, about once a minute, while a node lacks too many
-	// Redis replicas to vote. The argument left is the time until the node votes, or 0 if the node
-	// will not resume by itself.
+	// OnMissingReplicas is called instead of Warn, about once a minute, while a node does not vote
+	// because too many of its Redis replicas are missing. The argument left is the time until the
+	// node votes, or 0 if the node will not resume by itself.
 	OnMissingReplicas func(node int, left time.Duration, err error)
 
 	// OnHealthChange is called when a node starts to fail, and with a nil error when it recovers.
@@ -73,16 +76,18 @@ type sealedCallbacks = sealed.Box[callbacks]
 
 // callbacks are the settings that only this module can use.
 type callbacks struct {
-	// OnRefusal is called instead of Warn each time that a check finds that a node is up but
-	// refuses requests. It is also called, with a nil error, for each check that passes.
+	// OnRefusal receives the outcome of each check of a node. If the node is up but refuses
+	// requests, OnRefusal gets that error, and Warn is not called. If the check passes, err is nil.
 	OnRefusal func(node int, err error)
 }
 
-// LimitsOf converts the timeouts of s to a timing.Limits. No other code reads the two fields.
+// LimitsOf converts s.NodeTimeout and s.MaxNodeTimeout to a timing.Limits. No other code reads
+// those two fields.
 //
-// Settings.NodeTimeout has two meanings, but keeps its released name. It is the MinorityWait, and
-// it is also the RequestTimeout unless MaxNodeTimeout is larger. Elsewhere, "NodeTimeout" means
-// redlock.Config.NodeTimeout, which is the RequestTimeout.
+// Settings.NodeTimeout has two meanings, but cannot be renamed, because it has been released. It is
+// always the wait for the remaining nodes after a majority has answered (MinorityWait). Unless
+// MaxNodeTimeout is larger, it is also the time that one node may take (RequestTimeout). In other
+// comments, "NodeTimeout" means redlock.Config.NodeTimeout, which is the RequestTimeout.
 func LimitsOf(s Settings) timing.Limits {
 	return timing.Limits{
 		RequestTimeout: max(s.NodeTimeout, s.MaxNodeTimeout),
