@@ -9,16 +9,22 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// This file works out which ticks a job with a checkpoint (WithExactlyOnce) still owes, for readers
-// that cannot reach the job's database. A tick is owed if it is due, and its work has not
-// committed. Each replica stores a report of those ticks on the nodes, based on its copy of the
-// checkpoint. The results of later runs correct the report. For example, a report of 09:30 names
-// the ticks of 08:00 and 09:00. If the tick of 08:00 succeeds at 09:31, only the tick of 09:00 is
-// still owed.
+// This file works out which ticks a job with a checkpoint (WithExactlyOnce) still owes. A tick is
+// owed if it is due, and its work has not committed. The checkpoint is in the job's database, which
+// a reader such as the status page cannot reach. So each replica stores a report of the owed ticks
+// on the nodes, based on its copy of the checkpoint. A report names the oldest owed ticks, up to
+// script.MaxListed, and only counts the others. It leaves out the database's error, because an
+// error may hold secrets.
 //
-// A report can be stale. So the result is used only for display, and to refuse requests early. The
-// checkpoint decides which scheduled ticks run. A report leaves out the database's error, because
-// an error may hold secrets.
+// The code here combines the newest report with the results of later runs. For example, a report of
+// 09:30 names the ticks of 08:00 and 09:00. If the tick of 08:00 succeeds at 09:31, only the tick
+// of 09:00 is still owed.
+//
+// A report can be stale, so only the checkpoint decides which scheduled ticks run. The answers of
+// this file serve for display, and to refuse an operator's manual run or rerun in advance.
+//
+// Two actions of an operator matter here. Skip moves the checkpoint forward, and so gives up owed
+// ticks. A backfill moves the checkpoint back, so that past ticks are owed again.
 
 // An account has what the nodes know about a job's checkpoint. Times are in ms.
 type account struct {
@@ -67,12 +73,13 @@ func (r Snapshot) LastReport() (oldest, written time.Time) {
 	return timeOf(report.First()), timeOf(report.Written)
 }
 
-// addTo adds to h the ticks that are owed, and the ticks that Skip has given up. In two cases, no
-// tick counts as owed:
+// addTo adds to h the ticks that are owed, and the ticks that an operator has given up with Skip.
+// No tick counts as owed in these two cases:
 //
-//   - No majority has answered. The silent nodes may have the success of a tick that looks owed.
-//   - The job has lost WithExactlyOnce. Its last report stays on the nodes, but no replica runs
-//     those ticks any more.
+//   - The argument majority is false, because too few nodes have answered. The silent nodes may
+//     store the success of a tick that looks owed.
+//   - WithExactlyOnce has been removed from the job. The job's last report stays on the nodes, but
+//     no replica runs the reported ticks any more.
 //
 // A manual run is never owed or given up, because it is not retried.
 func (a account) addTo(h *JobHistory, majority bool) {
@@ -103,22 +110,23 @@ func (a account) addTo(h *JobHistory, majority bool) {
 	if countsOwed {
 		a.summarize(h)
 		for i, t := range h.Ticks {
-			// Unattended makes the tick's description warn that perhaps no replica has the job.
-			// That would mislead if the tick is owed only because its runs fail, while the replicas
-			// keep reporting. A tick with IfDue always gets the warning: no report names it, so the
-			// job may have been removed before its time.
+			// If Unattended is set, the text that describes the tick warns that perhaps no replica
+			// has the job. Not every owed tick gets that warning: it would be wrong for a tick
+			// whose runs fail while the replicas keep reporting. A tick with IfDue is only a time
+			// that the caller has asked about. No report names that time, so the job may have been
+			// removed before it, and the warning always applies.
 			mayLackReplica := t.IfDue || a.stopped || h.Owed.Unattended
 			h.Ticks[i].Unattended = t.Owed && mayLackReplica
 		}
 	}
 }
 
-// movedSinceReport returns the time to which runs or a Skip have moved the checkpoint since the
-// report, or 0.
+// movedSinceReport returns the time that the checkpoint has reached through successful runs or a
+// Skip since the report. It returns 0 if there was no such run or Skip.
 //
-// Moves from before the report do not count. Suppose that the tick of 08:00 succeeds, and that at
-// 08:30 a backfill moves the checkpoint back to 06:00. The report of 08:31 names that tick again.
-// The tick is then owed, in spite of its earlier success.
+// A run or Skip from before the report does not count. Suppose that the tick of 08:00 succeeds, and
+// that at 08:30 a backfill moves the checkpoint back to 06:00. The report of 08:31 correctly lists
+// 08:00 as owed. If the earlier success counted, that tick would not be shown as owed.
 func (a account) movedSinceReport(ticks []TickStatus) (through int64) {
 	for _, t := range ticks {
 		ended := t.Began.Add(t.Took).UnixMilli()
@@ -144,15 +152,18 @@ func (h *JobHistory) addTicks(times []int64, after int64) {
 	}
 }
 
-// markGivenUp reports whether Skip has given up the tick t, and no backfill has brought the tick
-// back. If so, markGivenUp sets the status of t to StatusGivenUp.
+// markGivenUp reports whether an operator has given up the tick t with Skip, and has not undone
+// that with a backfill. If so, markGivenUp sets the status of t to StatusGivenUp.
 func (a account) markGivenUp(t *TickStatus) bool {
 	at := t.At.UnixMilli()
-	// Suppose that Skip gives up the tick of 08:00 at 08:30, and that a backfill at 09:00 brings
-	// the tick back. The nodes keep the record of the Skip. The tick is then owed again, runs,
-	// succeeds, and is finally pruned. It must not read as given up in any of those states. But if
-	// the nodes still have a failed run from the pruned period, the tick was not pruned as a
-	// success.
+	// Suppose that Skip gives up the tick of 08:00 at 08:30, and that a backfill at 09:00 undoes
+	// that. The nodes still have the record of the Skip, but the tick must no longer read as given
+	// up. The three conditions cover the stages that follow:
+	//
+	//   - The tick is owed again.
+	//   - The tick runs, or has succeeded.
+	//   - The nodes have pruned the tick's records, so its success is no longer visible. This does
+	//     not apply if the nodes still have a run of the tick, which then has a Token.
 	isOwedAgain := at > a.settled
 	runsOrSucceeded := t.Status == StatusDone || t.Status == StatusRunning
 	mayHaveSucceeded := at <= a.pruned && t.Token == 0
@@ -176,14 +187,15 @@ func (a account) markOwed(t *TickStatus) {
 	unfinished := t.hasCheckpoint && t.Status != StatusDone
 	switch {
 	case at <= a.settled:
-		// If the database's reply to COMMIT is lost, the run of 08:00 fails, although its tick is
-		// no longer owed. Such a tick is Passed. A run in progress is not Passed: it may have just
-		// committed, and will then store its success.
+		// The tick is not owed. Passed marks such a tick if its run shows no success. For example,
+		// the run of 08:00 commits, but stores a failure because the database's reply is lost. A
+		// run in progress is not marked: it may have just committed, and will then store its
+		// success.
 		t.Passed = unfinished && t.Status != StatusRunning
 		t.Committed = t.Passed && (at == r.Done || strings.HasPrefix(t.Err, NotRepeated))
 		// Suppose that the tick of 03:00 fails, and that an edit then moves the job to 04:00. The
-		// report owes nothing before 04:00, although the checkpoint has not moved. So the edit has
-		// removed the tick.
+		// next report lists no owed tick before 04:00, although the checkpoint has not reached
+		// 03:00. So the tick has not committed, and the edit must have removed it.
 		t.Removed = t.Passed && at > a.reached
 	case !t.hasCheckpoint && t.Began.UnixMilli() >= r.AsOf:
 		// During a deploy, a replica without WithExactlyOnce has run the tick since the report.
@@ -192,14 +204,16 @@ func (a account) markOwed(t *TickStatus) {
 	case t.Token != 0, at > a.now:
 		// A replica without WithExactlyOnce has handled the tick, or the tick is not due yet.
 	case r.MayOmit(at), t.Status != StatusUnknown && (at >= r.Before || at < r.First()):
-		// The caller has asked about a time, such as 08:17, that the report does not rule out:
+		// The caller has asked about a time, such as 08:17, that has no run and that the report
+		// does not name. If the job has a tick at that time, the tick is owed in these cases:
 		//
-		//   - The report counts the ticks around that time, but does not name them.
-		//   - The report ends at 08:00.
-		//   - The report starts at 09:00, but its replica has never loaded the checkpoint.
+		//   - The time lies among the ticks that the report only counts.
+		//   - The time is after the period that the report covers.
+		//   - The time is before the report's first tick, and the replica that wrote the report has
+		//     never loaded the checkpoint. That replica cannot rule out earlier ticks.
 		//
-		// In the last two cases, the nodes must have data for 08:17. Otherwise a tick at that time
-		// may have succeeded without leaving a record.
+		// The last two cases do not apply with StatusUnknown. The nodes may then have lost the
+		// record of a success at 08:17.
 		t.Owed = true
 		t.IfDue = true
 	}
@@ -217,6 +231,8 @@ func (a account) summarize(h *JobHistory) {
 	var oldest *TickStatus
 	r, o := a.report, &h.Owed
 	for i, t := range h.Ticks {
+		// A tick with IfDue is only a time that the caller has asked about, such as 08:17 for an
+		// hourly job. If it counted, the question alone would add to the job's owed ticks.
 		if t.Owed && !t.IfDue {
 			oldest = &h.Ticks[i]
 			o.Oldest = t.At
@@ -227,23 +243,28 @@ func (a account) summarize(h *JobHistory) {
 		return
 	}
 	at := oldest.At.UnixMilli()
+	// Add the ticks that the report only counts. Without them, a backlog of 500 ticks would show as
+	// the 100 that the report names. Ticks commit in order, so all 400 later ticks are still owed
+	// as long as one of the named ticks is.
 	if r.Names(at) {
 		o.Ticks += r.Count - len(r.Times)
 	}
 	outdated := a.now-max(r.Before, r.Written) > ReportInterval.Milliseconds() // no replica is up
-	// The count can be too low in these cases:
+	// o.Ticks can be too low in these cases, and is then shown with "at least":
 	//
-	//   - The last report is old.
-	//   - The replica that wrote the report has never loaded the checkpoint.
-	//   - That replica has stopped counting, at script.MaxCounted ticks.
-	//   - All ticks that the report names have committed. Nothing then says how many remain of the
-	//     ticks that the report only counts.
+	//   - The report is old, so more ticks may have become due.
+	//   - The replica that wrote the report has never loaded the checkpoint (AsOf is 0), so it may
+	//     not know of earlier owed ticks.
+	//   - That replica has stopped counting at script.MaxCounted ticks.
+	//   - All ticks that the report names have committed. It is then unknown how many of the
+	//     report's unnamed ticks are still owed.
 	isIncomplete := r.AsOf == 0 || r.Count >= script.MaxCounted
 	mayBeMore := outdated || isIncomplete || r.MayOmit(at)
 	o.AtLeast = at < r.Before && mayBeMore
-	// A replica with the job repeats its report. So if the last report is from 08:40, then at 09:00
-	// no replica seems to have the job. But if the oldest tick is still running, its replica has
-	// the job.
+	// While ticks are owed, a replica that has the job repeats its report every ReportInterval. So
+	// if no report was written and no run of the oldest tick began for maxSilence, probably no
+	// replica has the job. The exception is a run that is still in progress, which shows that a
+	// replica has the job.
 	silent := a.now-max(r.Written, oldest.Began.UnixMilli()) > maxSilence.Milliseconds()
 	o.Unattended = a.stopped || (silent && oldest.Status != StatusRunning)
 	// A report gives the cause for its first tick only. That tick may have committed since.

@@ -31,13 +31,16 @@ const (
 	Panicked = "schedule: run panicked: "
 )
 
-// MayHaveSucceeded reports whether the run counts as a success if the checkpoint shows that its
-// tick has committed.
+// MayHaveSucceeded reports whether the run may have done its work, whatever result it has stored.
+// The caller asks this about a tick that the checkpoint shows as committed, and stores a success
+// for the run only if the answer is true.
 //
-// Suppose that the database's reply to COMMIT is lost at 08:00:05. The run stores a failure,
-// although its work is done, so a failed run may have succeeded. But a run did not succeed if it
-// never called the job's function. It also did not succeed if the function committed by itself, and
-// then failed or panicked.
+// Suppose that a run commits at 08:00:05, but that the database's reply is lost. The run stores a
+// failure, although its work is done. So a failed run may have succeeded, except in two cases:
+//
+//   - No attempt has called the job's function (NotStarted).
+//   - The function committed the transaction itself, and then failed (NotRepeated) or panicked
+//     (Panicked). A success would hide that failure.
 func (r Run) MayHaveSucceeded() bool {
 	return r.MayHaveCalled() && !strings.HasPrefix(r.Err, NotRepeated) &&
 		!strings.HasPrefix(r.Err, Panicked)
@@ -70,12 +73,14 @@ func (r Snapshot) Runs() Runs {
 // newestAttempt returns the newest attempt that has begun after the failed run t. It returns t if
 // there is no such attempt.
 //
-// Suppose that attempt 2 fails at 08:01, and that one node misses the commit of attempt 3 at 08:02.
-// That node keeps the failure, so the history still shows attempt 2. If the replica then crashes,
-// the next replica would use the number 3 again, and ignore the backoff.
+// Suppose that attempt 2 fails at 08:01, and that attempt 3 is committed at 08:02 on two of the
+// three nodes. The third node keeps the result of attempt 2, so the merged history still shows that
+// failure. The replica then crashes. Without newestAttempt, the next replica would not know of
+// attempt 3. It would number its own attempt 3 again, and would not wait for the backoff that
+// should follow attempt 3.
 //
-// Only an attempt with a checkpoint counts. A replica that has the job with WithAttempts also makes
-// further attempts, and those are ignored.
+// Only attempts whose owner token has CheckpointSuffix count. This leaves out the attempts of a
+// replica that has the job with WithAttempts instead of WithExactlyOnce.
 func (r Snapshot) newestAttempt(t TickStatus) TickStatus {
 	for _, ticks := range r.ticks {
 		if a := ticks[t.At.UnixMilli()].LastAttempt(); a.Fencing > t.Token && HasCheckpoint(a.Owner) {
@@ -123,12 +128,13 @@ func (r Runs) NeverCalled(at time.Time) bool {
 // most of them were emptied at 08:30, a missing record says nothing about the tick of 08:00.
 func (r Runs) wouldKnow(at time.Time) bool { return !r.since.IsZero() && r.since.Before(at) }
 
-// NoneAfter reports whether no run is scheduled after the time done, and the nodes would have the
-// record of a run at the time next.
+// NoneAfter reports whether the nodes show that no replica has claimed a tick later than the
+// argument done. The argument next is the tick that the caller is about to run. The result is false
+// if the nodes may have lost the record of that tick.
 //
-// A replica asks this before it relies on its copy of a checkpoint. Suppose that the copy is done
-// through 07:00, and that another replica has claimed the tick of 08:00. The checkpoint may then
-// have moved, so the copy may be outdated.
+// A replica asks this before it relies on its copy of a checkpoint. Suppose that the copy says that
+// all ticks up to 07:00 have committed, and that another replica has claimed the tick of 08:00.
+// That replica may have moved the checkpoint, so the copy may be outdated.
 func (r Runs) NoneAfter(done, next time.Time) bool {
 	hasLaterRun := len(r.All) > 0 && r.All[len(r.All)-1].At.After(done)
 	return r.wouldKnow(next) && !hasLaterRun

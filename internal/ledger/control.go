@@ -26,8 +26,9 @@ func (c Controls) Now() time.Time {
 	return time.Unix(0, int64(all[(len(all)-1)/2])).UTC()
 }
 
-// Stamps returns each node's stamp, or -1 for a node that did not answer. While the stamps stay the
-// same, no record has been written.
+// Stamps returns each node's stamp, or -1 for a node that did not answer. A stamp is a number that
+// changes whenever the node writes a control record. So a caller that sees the same stamps as
+// before need not read the records again.
 func (c Controls) Stamps() []int64 {
 	stamps := make([]int64, len(c))
 	for i, node := range c {
@@ -68,11 +69,12 @@ func keepNewest(all, records map[script.ControlKey]script.Control) {
 	}
 }
 
-// ListedPauses returns the pause records that keep their jobs listed.
+// ListedPauses returns the pause records whose jobs must appear in the list of jobs. A job must
+// appear while it is paused, and for a day after it was resumed.
 //
-// A job that is resumed at 08:10 stays listed for a day, unless a forget record is written after
-// 08:10. A job that is still paused stays listed even if it has a forget record. Forget refuses a
-// paused job, but a replica also writes that record for a row that was deleted during its pause.
+// A forget record, which removes a job from the list, ends that day early if it was written after
+// the Resume. A forget record has no effect while the job is still paused. Forget refuses a paused
+// job, but a replica also writes a forget record when a job's row is deleted, even during a pause.
 func (c Controls) ListedPauses() (pauses []script.Control) {
 	all, now := c.Newest(), c.Now()
 	for key, record := range all {
@@ -86,9 +88,11 @@ func (c Controls) ListedPauses() (pauses []script.Control) {
 }
 
 // Merge combines c, which must be a read of all records, with the records that the caller already
-// knows. The result all is a new map with the winning values that have not expired. The result
-// lacking lists the values that must be written back, because a node that answered does not have
-// them. It starts with the pinned records, which are the pauses in force and the requests.
+// knows. It returns two results:
+//
+//   - all: a new map with the newest value of each record, without the expired records.
+//   - lacking: the values that must be written back, because a node that answered does not have
+//     them. The pauses in force and the requests come first in this list.
 func (c Controls) Merge(
 	known map[script.ControlKey]script.Control,
 ) (all map[script.ControlKey]script.Control, lacking []script.Control) {
@@ -111,13 +115,14 @@ func (c Controls) Merge(
 
 // lacks reports whether a record must be written back to a node.
 //
-// Suppose that a full node evicted records at 08:30, and lacks the record of a Resume of 08:00.
-// Writing that record back would only evict another record, so lacks returns false. But the node
-// cannot have evicted any of the following, and needs them:
+// A record that the node may have evicted is not written back. Suppose that a node was full at
+// 08:30 and evicted records, and that it now lacks the record of a Resume of 08:00. Writing that
+// record back would only evict another record. But eviction cannot explain what the node lacks in
+// these cases, so the record is written back:
 //
-//   - a record that was made after 08:30;
-//   - a pinned record, that is, a pause in force or a request;
-//   - a newer value of a record that the node still has.
+//   - The record was made after 08:30.
+//   - The record is a pause in force or a request. These are pinned, and never evicted.
+//   - The node still has the record, but with an older value.
 func lacks(node *script.Controls, record script.Control) bool {
 	if node == nil || record.Expired(node.Time.Milliseconds()) {
 		return false
@@ -160,17 +165,20 @@ func (r Snapshot) LastToken() (token uint64) {
 	return token
 }
 
-// CancelToken returns the fencing token for a cancel record, which cancels all runs with tokens up
-// to that one. The token covers every run that has started. Once the nodes have the record, they
-// give larger tokens to later claims; see claim.lua.
+// CancelToken returns the fencing token to store in a cancel record. The record cancels every run
+// whose token is not larger, so the result must cover every run that has started. Later runs are
+// not canceled: once the nodes have the record, they give larger tokens; see claim.lua.
 //
 // The largest recorded token is not enough. Suppose that a run under OverlapAllow is committed on
-// two nodes at 08:20. One of them restarts empty at 08:30, and the other is silent. The newest run
-// in the read is then the run of 08:00. A token encodes the time of its claim, so CancelToken
-// returns the token for 08:30, which covers all runs that the restarted node has lost.
+// two nodes at 08:20. One of them restarts empty at 08:30, and the other is silent. The read then
+// shows only an earlier run of 08:00, whose token would not cover the run of 08:20. A token is
+// roughly the time of its claim, in microseconds. So CancelToken returns the time of the restart,
+// 08:30, as a token, which covers all runs that the restarted node has lost.
 //
-// The token can still miss such a run if the clock of the run's replica is fast, or if a node has
-// just restarted with old data.
+// The result can still miss a lost run in two cases:
+//
+//   - The clock of the run's replica is so fast that the run's token is later than the restart.
+//   - The node has just restarted with old data, so the read does not show the restart yet.
 func (r Snapshot) CancelToken(now time.Time) uint64 {
 	var restarted int64
 	for _, j := range r.nodes {
@@ -184,12 +192,13 @@ func (r Snapshot) CancelToken(now time.Time) uint64 {
 }
 
 // mayHaveJustRestarted reports whether a node may have restarted empty so recently that no client
-// has admitted it. The admission stores the time of the restart, j.Since. Until then, the node may
-// have lost a run of any time up to now, and Cancel must cover that run.
+// has noticed. The first client that notices stores the current time on the node, as j.Since. While
+// j.Since is 0, the node may have lost a run of any time up to now, so CancelToken must use the
+// current time.
 //
-// Without the restart guard, j.Since is 0 on every node, and only a tick record shows that a node
-// has kept its data. Without the check for a record, CancelToken would always use the current time
-// for such nodes, although their recorded tokens are enough.
+// If the restart guard is disabled, j.Since is always 0. A node that has a tick record is then
+// taken to have kept its data. Otherwise CancelToken would always use the current time for such
+// nodes, although their recorded tokens are enough.
 func mayHaveJustRestarted(j *script.Job) bool {
 	committed := func(t script.Tick) bool { return t.Record.Owner != "" }
 	return j.Since == 0 && !slices.ContainsFunc(j.Ticks, committed)

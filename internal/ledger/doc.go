@@ -8,7 +8,8 @@
 //   - A replica that checks for missed ticks builds a [Snapshot], and asks [DecideLate] and
 //     [DecideAttempt] what to do with each overdue tick.
 //   - The history API, the status page and the command call [MergeJob] for each tick's [Status].
-//     Before an action, they ask that history for a [Finding], which allows for silent nodes.
+//     Before an operator's action, they ask the merged history for a [Finding]: Yes, No, or
+//     Undecided if the answer depends on nodes that did not reply.
 //
 // It also decides about an operator's requests ([DecideRequest], [DecideAnswer]), and merges the
 // nodes' control records ([Controls]).
@@ -19,15 +20,16 @@
 // is silent if it did not answer the read. A commit often reaches only two of the three nodes, so
 // one silent or restarted node can leave a single record of a run that happened.
 //
-// A fencing token is about the time of its claim, in microseconds. So a larger token belongs to a
+// A fencing token is roughly the time of its claim, in microseconds. So a larger token belongs to a
 // later claim, and a token can stand in for a time.
 //
 // # Owner tokens
 //
 // Tick records and run results (see commit.lua and result.lua in package script) contain the owner
 // token of their claim: "ql1:<identity>/<random>", followed by suffixes in the order below. A token
-// without any is from a version that ignores pauses. Add no suffix, because every release must
-// parse this order. "Adding a stored fact" in docs/design.md says where a new fact belongs.
+// without a suffix is from an early release that ignores pauses. Do not define a new suffix,
+// because every release must be able to parse the tokens of every other. "Adding a stored fact" in
+// docs/design.md says where to store a new fact instead.
 //
 //	.w<cause>-<first>-<length>     why ticks were missed, only for display; see [CauseSpan]
 //	.o<status><error>              a rerun's [Origin], only for display

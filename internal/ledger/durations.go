@@ -4,10 +4,10 @@ import "time"
 
 // Durations on which the writers and the readers of a job's records must agree.
 const (
-	// MaxDefaultGrace is the longest Grace that a tick has without WithGrace. It is also assumed for
-	// a job without a stored schedule.
+	// MaxDefaultGrace is the longest Grace that a tick has without WithGrace. It is also assumed
+	// for a job without a stored schedule.
 	MaxDefaultGrace = 30 * time.Second
-	// JobTTL is how long a node keeps a job after the last result write for it. Tick records can
-	// keep the job longer.
+	// JobTTL is how long a node keeps a job's history, and keeps the job in the list of jobs, after
+	// a run last stored its result. Writing a tick record can give the history a later expiry.
 	JobTTL = 7 * 24 * time.Hour
 )

@@ -8,11 +8,12 @@ import (
 )
 
 // OtherSchedules returns the job's former schedules, in one list for each node that knows any. The
-// argument description names the caller's schedule.
+// argument description identifies the schedule that the caller has now.
 //
-// Suppose that a row is edited at 08:30, and that a node still stores the old schedule as the
-// current one. The old schedule is in the result too, but its Since and Until are zero. The node
-// provides those times only after a replica has announced the new schedule.
+// Suppose that a job gets a new schedule at 08:30, and that no replica has stored the new schedule
+// on a node yet. That node still has the old schedule as the current one. The old schedule is in
+// the result too, but with zero in Since and Until, the fields that say when it was in force. The
+// node records those times only when a replica stores the new schedule.
 func (r Snapshot) OtherSchedules(description string) (byNode [][]script.FormerSchedule) {
 	for _, j := range r.nodes {
 		if j == nil {
@@ -29,15 +30,21 @@ func (r Snapshot) OtherSchedules(description string) (byNode [][]script.FormerSc
 	return byNode
 }
 
-// ScheduleReplaced reports whether any node shows that the job had another schedule later than the
-// time after. The result stopped is true if all those nodes show that the job's row was deleted or
-// invalid when the other schedule ended.
+// ScheduleReplaced reports whether any node shows that the job's schedule was replaced later than
+// the argument after. The argument description identifies the schedule that the caller has now. The
+// result stopped is true if each node that shows a replacement also shows that the job's row was
+// deleted or invalid at that moment.
 //
-// Suppose that a row's checkpoint is at 08:00, and that the row gets a new schedule at 08:30. If
-// the row was only edited, it still owes the time from 08:00 on. If the row was deleted in between,
-// it does not owe that time. So if even one node shows an edit, stopped is false, and the time
-// stays owed. An edit at 07:00 says nothing about the time from 08:00 on. A node that has lost the
-// schedule is ignored too.
+// Suppose that a row's checkpoint is at 08:00, and that the row gets a new schedule at 08:30. The
+// caller passes 08:00, and must decide whether the job's next run covers the time from 08:00 on:
+//
+//   - If the row was only edited, the run must cover that time. So if even one node shows a plain
+//     edit, stopped is false.
+//   - If the row was deleted, and created again with the new schedule, the run does not cover that
+//     time, and stopped is true.
+//
+// A replacement at 07:00 says nothing about the time from 08:00 on, and is ignored. A node that has
+// lost the schedule is ignored too.
 func (r Snapshot) ScheduleReplaced(description string, after time.Time) (replaced, stopped bool) {
 	stopped = true
 	for _, j := range r.nodes {
