@@ -8,34 +8,36 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
-// This file decides whether a row's later Since gives up the time before it. It is pure.
+// This file decides where a row's next period starts after the row gets a later Since. It is pure.
 //
 // A row gets a new Since when it is edited, and when it is enabled again after an absence. A row is
-// absent while its Source leaves it out, and after its WithStopAt. Unless they say otherwise, the
-// examples here are about an hourly row that is done through 09:00, and gets a Since of 11:30:
+// absent while its Source does not list it, and after its WithStopAt. Unless they say otherwise,
+// the examples here are about an hourly row that is done through 09:00, and gets a Since of 11:30:
 //
 //   - After an edit, the next period must start at 09:00, or no tick covers 09:00 to 11:30.
-//   - After an absence, it must start at 11:30, or the customer is billed for the absence.
+//   - After an absence, the period must start at 11:30, or the customer is billed for the absence.
 //
-// The row looks the same in both cases. The rule is that a later Since leaves a gap only on
-// evidence of an absence. There are three kinds:
+// The row looks the same in both cases. So the period starts at the new Since only if there is
+// evidence of an absence. There are three kinds of evidence:
 //
-//   - The replica has seen the row absent after its checkpoint, or past its WithStopAt (Origin).
-//   - The checkpoint has no tick left, and scheduled times have passed since (plan.wasRenewedLate).
-//   - The replica has just started, and the nodes show the absence (plan.wasAbsent).
+//   - This replica saw that the Source lacked the row after the checkpoint's Done, or that the row
+//     had passed its WithStopAt. The type Origin holds what the replica saw.
+//   - The checkpoint shows that the row had no further tick, and a scheduled time passed before the
+//     row got new ticks (plan.wasRenewedLate).
+//   - This replica has just started, and the nodes show the absence (plan.wasAbsent).
 //
-// Otherwise the next period starts where the last one ended. The replica stores either result in
-// the checkpoint, so that later replicas need no evidence.
+// Without evidence, the next period starts where the last one ended. The replica stores its
+// decision in the checkpoint, so that later replicas need no evidence.
 
 // maxSinceLag is how long after its Since a new row may become visible, as its transaction commits.
 const maxSinceLag = 5 * time.Second
 
-// enabledAt returns the Since with which the row has returned from an absence, if the row's next
-// period must start at that Since. Otherwise it returns zero.
+// enabledAt returns the time at which an absent row was enabled again, if the row's next period
+// must start at that time. Otherwise it returns zero. The time is the Since that the row got then.
 func (p plan) enabledAt(c Checkpoint) time.Time {
-	// A return that the replica has seen takes precedence over the row's present Since. If the row
-	// returned at 11:30, and an edit then sets its Since to 15:00, its period still starts at
-	// 11:30.
+	// Prefer p.enabled to the row's present Since. Suppose that the row is enabled again at 11:30,
+	// and that an edit then sets its Since to 15:00. p.enabled is still 11:30, which is where the
+	// period must start.
 	at := p.enabled
 	if at.IsZero() && p.wasRenewedLate(c) {
 		at = wholeMs(p.since)
@@ -46,15 +48,17 @@ func (p plan) enabledAt(c Checkpoint) time.Time {
 	return at
 }
 
-// wasRenewedLate reports whether a row ran out of ticks, and was renewed only after a scheduled
-// time had passed. For example, an hourly row stops at 09:50, and is renewed after 10:00. That
-// missed time proves an absence. If a later Since alone counted as proof, every edit that this
-// replica has not seen would leave a gap.
+// wasRenewedLate reports whether a row had no further tick, and got new ticks only after one of its
+// scheduled times had passed. For example, an hourly row has a WithStopAt of 09:50, and an edit
+// removes that limit at 11:30. The row had no tick at 10:00, which proves an absence.
+//
+// A later Since alone is no proof. If it were, every edit that this replica has not seen would
+// leave a gap.
 func (p plan) wasRenewedLate(c Checkpoint) bool {
-	// A replica that saw the edit knows whether the row had stopped (Job.inherit), and the
-	// checkpoint could mislead it. Suppose that an hourly row is done through 09:00, and is to stop
-	// at 09:50. At 09:45 it is renewed, with a tick every ten minutes. The checkpoint suggests that
-	// 09:10 has passed without a tick, but the row was never absent.
+	// If this replica saw the edit, Job.inherit has already decided whether the row had stopped.
+	// The test below could then be wrong. Suppose that an hourly row is done through 09:00, and is
+	// to stop at 09:50. At 09:45, an edit removes the stop, and sets a tick every ten minutes. By
+	// the new schedule, 09:10 has passed without a tick. But the row was never absent.
 	if sawEdit := p.former != nil; sawEdit {
 		return false
 	}
@@ -62,34 +66,37 @@ func (p plan) wasRenewedLate(c Checkpoint) bool {
 }
 
 // runsTickBeforeGap reports whether an owed tick must run before the checkpoint moves past the
-// row's absence. The move would give up that tick. The argument enabled is the time at which the
-// row has returned.
+// row's absence. If the checkpoint moved first, that tick would never run. The argument enabled is
+// the time at which the row was enabled again.
 //
-// For example, the row stops at 10:30 while its tick of 10:00 keeps failing. The renewal at 11:30
-// keeps that tick. A tick that WithSpread still delays when the row returns is kept too.
+// For example, the row stops at 10:30 while its tick of 10:00 keeps failing. When the row is
+// enabled again at 11:30, the tick of 10:00 must still run. The result is also true for a tick that
+// is scheduled before 11:30, but that WithSpread delays until after 11:30.
 func (p plan) runsTickBeforeGap(c Checkpoint, enabled time.Time) bool {
 	first := p.oldestAfter(c, c.Done)
 	if !first.Before(enabled) {
 		return false
 	}
-	// There is one exception: the tick is not kept if Since has given up an older tick. Suppose
-	// that an hourly row is disabled at 09:50, and that WithSpread delays its ticks by 40 minutes.
-	// When the row returns at 11:30, the tick of 11:00 is still delayed, but Since has given up the
-	// tick of 10:00. A run of 11:00 would cover the time from 09:00, and so bill the absence.
+	// The tick does not run if the row's Since excludes an older owed tick. Suppose that an hourly
+	// row is done through 09:00, and that WithSpread delays its ticks by 40 minutes. The row is
+	// disabled at 09:50, and enabled again at 11:30. That Since excludes the tick of 10:00, which
+	// was due at 10:40, but not the tick of 11:00, which is due at 11:40. A run of 11:00 would
+	// cover the time from 09:00, and so bill the absence.
 	givesUpOlderTick := c.owesBefore(p.original().earliest())
 	return !givesUpOlderTick
 }
 
-// firstLapsed returns the first scheduled time after Done, if the job had run out of ticks and has
-// been renewed. That time ignores Since and WithStartAt. For any other job, firstLapsed returns
-// gocronx.Never.
+// firstLapsed returns the first scheduled time after Done, regardless of Since and WithStartAt. It
+// does so only for a recurring job whose checkpoint shows no further tick, but whose schedule now
+// has ticks again. For any other job, firstLapsed returns gocronx.Never.
 func (p plan) firstLapsed(c Checkpoint) time.Time {
 	hadEnded := !c.Next.Before(gocronx.Never)
 	if !hadEnded || p.spec.IsOneTime() {
 		return gocronx.Never
 	}
-	// An edit need not renew the row. An hourly row with a Since of 11:30 and a WithStopAt of 11:45
-	// still has no tick, so the replica must not log that the row is enabled again.
+	// Check that the row has a tick again. Suppose that an edit gives a stopped hourly row a Since
+	// of 11:30 and a WithStopAt of 11:45. The row still has no tick. Without this check, the
+	// replica would log that the row is enabled again.
 	if isRenewed := p.oldestAfter(c, c.Done).Before(gocronx.Never); !isRenewed {
 		return gocronx.Never
 	}
@@ -102,10 +109,11 @@ func (p plan) unbounded() plan { return plan{spec: p.spec.WithoutStart()} }
 // wasAbsent reports whether a row was absent between its checkpoint and its Since. The argument
 // seen is true if this replica has itself seen the row absent after the checkpoint's Done.
 func (p plan) wasAbsent(c Checkpoint, read ledger.Snapshot, description string, seen bool) bool {
-	// An absence that began after the Since does not count. Suppose that the row is edited at
-	// 11:30, deleted at 11:40, and restored with the same Since. A report of 11:35 shows that the
-	// row still owed its earlier ticks after the edit. So even a replica that saw the absence must
-	// not give up those ticks.
+	// An absence that began after the Since does not count, even if this replica saw the absence.
+	// Suppose that the row is edited at 11:30. At 11:35, a replica reports to the nodes that the
+	// row still owes 10:00 and 11:00. The row is deleted at 11:40, and later restored with the same
+	// Since. The report shows that this Since came from an edit, so the two ticks must not be given
+	// up.
 	reported := p.lastReportedOwing(read)
 	if reported.After(p.since) {
 		return false
@@ -120,17 +128,19 @@ func (p plan) wasAbsent(c Checkpoint, read ledger.Snapshot, description string, 
 	if hasNewTimes, wasDeleted := read.ScheduleReplaced(description, c.Done); hasNewTimes {
 		return wasDeleted
 	}
-	// A later Since with the same times says that the row was disabled; see schedule.Job. But an
-	// application may also raise Since with every edit, so the nodes must confirm the absence.
+	// The schedule is unchanged, so the later Since suggests that the row was disabled; see
+	// schedule.Job. But an application may also raise Since with every edit of the row. So the
+	// nodes must confirm the absence.
 	return p.canRuleOutEdit(c, read) && !p.showsPresence(c, read, reported)
 }
 
-// lastReportedOwing returns when a replica last reported to the nodes that the row owes ticks. It
-// returns zero unless one of the reported ticks precedes the row's Since.
+// lastReportedOwing returns the time of the last report of the row's owed ticks, if that report has
+// a tick from before the row's Since. Otherwise the result is zero.
 //
-// Suppose that an hourly row returns at 11:30, while its checkpoint cannot be loaded. Replicas then
-// report the tick of 12:00 as owed. That report says nothing about the time before 11:30, and must
-// not hide the absence.
+// Suppose that a disabled hourly row is enabled again at 11:30, while its checkpoint cannot be
+// loaded. Replicas then report the tick of 12:00 as owed. That report does not show that the row
+// was present before 11:30. If the report counted, wasAbsent would be false, and the next period
+// would include the time in which the row was disabled.
 func (p plan) lastReportedOwing(read ledger.Snapshot) time.Time {
 	oldest, reported := read.LastReport()
 	if !oldest.Before(p.earliest()) {
@@ -143,19 +153,21 @@ func (p plan) lastReportedOwing(read ledger.Snapshot) time.Time {
 // schedule. Without this check, an edit could pass for an absence, and no tick would cover the time
 // before the row's Since.
 func (p plan) canRuleOutEdit(c Checkpoint, read ledger.Snapshot) bool {
-	// The nodes' records must reach back to when Done was due, with a margin of maxPoll. If Redis
-	// loses its data at 11:45, the nodes show neither an edit at 11:30 nor the runs before it.
+	// The nodes must have kept all records since the tick at Done was due, with a tolerance of one
+	// minute (maxPoll). Suppose that the row is edited at 11:30, and that Redis loses its data at
+	// 11:45. The nodes then show neither the edit nor any run, so the row would look absent.
 	kept := read.DataSince() // if the job's records have expired, the time of its last claim
 	lostNoData := !kept.IsZero() && kept.Before(p.due(c.Done).Add(maxPoll))
-	// The nodes drop a job's schedule after a week, but Next still hints at the old schedule.
-	// Suppose that the row is done through 09:00, and now ticks every 15 minutes. A Next of 10:00
-	// instead of 09:15 then shows an edit.
+	// Next must fit the present schedule. The nodes keep a job's old schedule for only a week, so
+	// Next may be the only sign of an edit. Suppose that the row is done through 09:00, and now has
+	// a tick every 15 minutes. Without an edit, Next would be 09:15. A Next of 10:00 shows that the
+	// row had another schedule.
 	hasSameTimes := c.owesFrom(p.unbounded().after(c.Done))
 	return lostNoData && hasSameTimes
 }
 
-// showsPresence reports whether the nodes suggest that the row stayed in its Source after its
-// checkpoint. The argument reported is the result of lastReportedOwing.
+// showsPresence reports whether the nodes suggest that the row was still in its Source after the
+// checkpoint's Done. The argument reported is the result of lastReportedOwing.
 func (p plan) showsPresence(c Checkpoint, read ledger.Snapshot, reported time.Time) bool {
 	// A paused row counts as present. A row that is paused at 09:30 has no later runs, just like a
 	// disabled row. But a pause must only delay the row's ticks, and not give them up.

@@ -14,14 +14,15 @@ import (
 //
 //  1. An operator lowers the checkpoint with SQL, to the state "requested".
 //  2. A replica notices at its next load, and warns that the checkpoint has moved back (Job.load).
-//     If a tick comes first, its transaction finds another checkpoint than the replica's copy, and
-//     fails without calling the job. That tick runs after the older ones.
-//  3. The first tick after Done runs. Its period starts at Done, or earlier (splitsPeriod) or later
-//     (resumesAt). Since and WithStartAt still limit which ticks there are.
-//  4. Each commit sets Done to its tick. While another tick is due, it stores the state "in
-//     progress" (plan.keepBackfill). So does Skip. A tick that rolls back leaves the checkpoint as
-//     it was, and is retried.
-//  5. The first commit after which no tick is due stores the usual Next, which ends the backfill.
+//     The replica may start a regular tick before that load. The tick's transaction then fails
+//     without calling the job, because the stored checkpoint differs from the replica's copy. That
+//     tick runs later, after the older ticks.
+//  3. The first tick after Done runs. Its period usually starts at Done, but can start earlier
+//     (splitsPeriod) or later (resumesAt). Ticks before Since or WithStartAt do not run.
+//  4. Each commit sets Done to its tick. If another tick is due, the commit also stores the state
+//     "in progress" (plan.keepBackfill). Skip stores that state in the same way. A tick that rolls
+//     back leaves the checkpoint as it was, and is retried.
+//  5. Once no further tick is due, the commit sets Next to the next tick, which ends the backfill.
 //
 // For an hourly job that is backfilled at 12:30:
 //
@@ -31,20 +32,22 @@ import (
 //	the tick of 12:00  12:00  13:00         11:00 to 12:00
 //
 // The state "in progress" distinguishes a backfill from a backlog, in which the job is merely
-// behind. In a backlog, replicas move past ticks that ran without a checkpoint (facts.ranPlain).
-// They also treat a later Since as the sign of an edit or an absence (plan.isReplacedByEdit,
-// Job.checkAbsence). In a backfill, they do neither.
+// behind. In a backlog, replicas do not repeat a tick that has had a plain run (facts.ranPlain).
+// They also take a Since after an owed tick as the sign of an edit or an absence
+// (plan.isReplacedByEdit, Job.checkAbsence). Neither rule applies in a backfill.
 
 // splitsPeriod reports whether an operator has asked for a backfill of whole periods, but has set
-// Done between two scheduled times. The first period then starts at the result of periodStart.
+// Done between two scheduled times. The first period then starts at the result of periodStart,
+// instead of at Done.
 //
-// Suppose that an operator lowers the Done of an hourly job to 10:20, and deletes the result of
-// 11:00. That result covered the time from 10:00, so a new period from 10:20 would leave out 20
-// minutes.
+// Suppose that the tick of 11:00 of an hourly job has written an invoice for 10:00 to 11:00. An
+// operator deletes the invoice, and lowers Done to 10:20. If the repeated tick covered only the
+// time from 10:20, no invoice would cover the first 20 minutes.
 func (p plan) splitsPeriod(c Checkpoint) bool {
-	// If an hourly row returns from an absence with a Since of 11:00, its Next is 11:00, and its
-	// Done is a millisecond earlier. That looks like a request, but is no backfill. A whole period
-	// would bill the last hour of the absence.
+	// The call of isBackfilling excludes a checkpoint that only looks like a request. Suppose that
+	// an hourly row returns from an absence with a Since of 11:00. Its Next is then 11:00, and its
+	// Done is a millisecond earlier, just as in a request. If the tick of 11:00 got a whole period,
+	// that period could start at 10:00, and so bill the absence.
 	if !c.requestsWholePeriods() || !p.isBackfilling(c) {
 		return false
 	}
@@ -53,8 +56,8 @@ func (p plan) splitsPeriod(c Checkpoint) bool {
 }
 
 // periodStart returns the start of the period that contains t. For an hourly job and a t of 10:20,
-// the start is usually 10:00. The start is 10:10 if the row's Since is 10:10, or if a run has ended
-// a period at 10:10. Such a run is a manual run, or a tick of a former schedule.
+// the start is usually 10:00. The start is 10:10 if the row's Since is 10:10. It is also 10:10 if a
+// manual run, or a tick of a former schedule, has already covered the time up to 10:10.
 func (p plan) periodStart(t time.Time, runs []ledger.Run) time.Time {
 	start := p.lastTime(t)
 	for _, r := range slices.Backward(runs) {
@@ -92,9 +95,10 @@ func (p plan) sinceLimitsBackfill(c Checkpoint) bool {
 		// The operator says that a period of the row has ended at 06:00. So the row existed then.
 		return false
 	case p.spec.Has(c.Next):
-		// A row that was created with a Since of 06:00 starts with a Done of 05:59:59.999, and a
-		// Next of 06:00. That checkpoint only looks like a request. If an edit then raises Since to
-		// 09:30, the edit must leave no gap.
+		// Next is a scheduled time, so no operator has requested a backfill. A row that is created
+		// with a Since of 06:00 starts with a Done of 05:59:59.999, and a Next of 06:00. These
+		// times are a millisecond apart, just as in a request. If an edit then raises Since to
+		// 09:30, the period must not start at 09:30, because an edit must leave no gap.
 		return false
 	}
 	// A Since of 06:30 leaves out no tick, so the period of 07:00 stays whole.

@@ -16,8 +16,9 @@ const (
 	gatherTime = time.Millisecond
 )
 
-// A batcher combines concurrent questions into one call of the function in its field call. It makes
-// one call at a time, and has a goroutine only while questions wait.
+// A batcher combines concurrent calls of ask into batches. Each ask passes a question of type Q,
+// and gets an answer of type A. The batcher sends one batch at a time to the function in the field
+// call, and has a goroutine only while questions wait.
 type batcher[Q, A any] struct {
 	ctx  context.Context
 	call func([]Q) ([]A, error) // returns one answer for each question; must end with ctx

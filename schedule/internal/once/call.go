@@ -47,18 +47,20 @@ func (j *Job) Call(ctx context.Context, r Run) error {
 	switch {
 	case err == nil:
 	case !called && isFirst && !r.Rerun:
-		// No replica of this service has called the job for this tick. If the checkpoint shows the
-		// tick as done all the same, another service shares the table. That service's commit must
-		// not count as this run's success.
+		// Neither this attempt nor an earlier one has called the job for this tick, so the run has
+		// failed, whatever the checkpoint shows. If the checkpoint shows the tick as done, another
+		// service shares the table. That service's commit must not count as this run's success.
 		//
-		// This case excludes reruns, and attempts after one that may have called the job. There,
-		// the checkpoint can show the late commit of an earlier attempt.
+		// A rerun goes on to the cases below, and so does a tick whose earlier attempt may have
+		// called the job. For such runs, the checkpoint may show a late commit of the earlier
+		// attempt.
 		return fmt.Errorf("%s%w", ledger.NotStarted, err)
 	case !stored.Done.Equal(r.At):
 		return err
 	case failed.Load():
-		// The job has failed after a statement that commits, such as TRUNCATE on MySQL. The tick
-		// cannot run again, but it is no success.
+		// The checkpoint has moved, although the job's function has failed. The function has run a
+		// statement that commits the transaction, such as TRUNCATE on MySQL, and has failed
+		// afterwards. The tick cannot run again, but must not count as a success.
 		return fmt.Errorf("%s%w", ledger.NotRepeated, err)
 	case called: // the answer to COMMIT was lost, or the job has committed by itself
 		j.warn("schedule: tick has committed in spite of an error, and is not repeated",
@@ -78,9 +80,10 @@ func (j *Job) commitWithRetry(
 	ctx context.Context, r Run,
 ) (called bool, stored Checkpoint, err error) {
 	if r.isRequest() {
-		// The loop has not prepared this run, so the copy may be old, and is loaded first. The
-		// alarm rings afterwards, because the loop may be asleep in a backoff. The loop should
-		// start the next owed tick as soon as a rerun has committed.
+		// A manual run or a rerun does not come from the job's loop, which keeps the copy of the
+		// checkpoint up to date. So load the checkpoint first. Afterwards, wake the loop with the
+		// alarm. The loop may be asleep in the backoff of a failed tick, and should start the next
+		// owed tick as soon as a rerun of the failed tick has committed.
 		ctx = WithPurpose(ctx, ForRequest)
 		defer j.alarm.ring()
 		if _, err := j.load(ctx); err != nil {
@@ -98,9 +101,9 @@ func (j *Job) commitWithRetry(
 		}
 		switch {
 		case err == errBlocked && r.Manual && j.mayKeepWaiting(ctx, stored):
-			// From now on, the manual run waits for its turn like a tick. With ForRequest, the
-			// Store would search for a spare connection on every try. It has none, and each search
-			// would delay other queries.
+			// The transaction could not begin, so the manual run now waits in line like a tick.
+			// With ForRequest, the Store would look for a spare connection on every try. The first
+			// try has found none, and each further search would delay other queries.
 			ctx = WithPurpose(ctx, ForTick)
 		case called || retried || stored.equal(from):
 			return called, stored, err
@@ -110,12 +113,14 @@ func (j *Job) commitWithRetry(
 	}
 }
 
-// mayKeepWaiting reports whether a manual run whose transaction has not begun tries again.
+// mayKeepWaiting reports whether a manual run should try again after its transaction could not
+// begin, as when the database has no free connection.
 //
-// A manual run has no later attempt, so a manual run at 09:30 keeps waiting for a connection. If
-// the job is hourly, the run gives up when the tick of 10:00 is due, because its run lock would
-// block that tick on all replicas. The tick then covers the manual run's period. The manual run
-// also gives up at Shutdown, so that Shutdown need not wait for it.
+// A manual run that fails is never retried, so it waits as long as it can. Suppose that an hourly
+// job is triggered at 09:30. The run gives up when the tick of 10:00 is due, because the run holds
+// the run lock, and would block that tick on all replicas. The period of 10:00 then includes the
+// time that the manual run would have covered. The run also gives up at Shutdown, so that Shutdown
+// need not wait.
 func (j *Job) mayKeepWaiting(ctx context.Context, c Checkpoint) bool {
 	p := j.plan()
 	isShuttingDown := j.driver.config.Claims.Err() != nil
@@ -129,6 +134,9 @@ func (j *Job) commit(ctx context.Context, from Checkpoint, r Run) (called bool, 
 	if err != nil {
 		return false, err
 	}
+	// Look for the start of a whole period only if the period would start at Done. Suppose that a
+	// row was created at 09:30, and is backfilled from 06:20. Then previous is 09:30, and must not
+	// change. An earlier start would cover hours in which the row did not exist.
 	if p.splitsPeriod(from) && previous.Equal(from.Done) {
 		previous, err = j.readPeriodStart(ctx, p, from.Done)
 		if err != nil {
@@ -211,17 +219,19 @@ func (j *Job) admitManual(p plan, c Checkpoint, at time.Time) (previous time.Tim
 		err = errors.New("schedule: not run: another job starts at WithStopAt, as in a rename, and" +
 			" covers this period; if it is unrelated, set WithStopAt a second later")
 	case p.isPassed(at):
-		// A manual run at 10:00:00.001 would store that time as Done. But such a Done means that
-		// the tick of 10:00 was passed without a commit (plan.isPassed). The next period would then
-		// start at 10:00, and overlap the manual run's period.
+		// A manual run at 10:00:00.001 would store that time as Done. But Skip stores the same Done
+		// when it gives up the tick of 10:00, and replicas would read the value that way
+		// (plan.isPassed). The next period would then start at 10:00, and overlap the manual run's
+		// period.
 		err = errors.New("schedule: not run: a tick is only a millisecond earlier; try again")
 	}
 	return previous, err
 }
 
-// ownsTimeBeforeStart reports whether a manual run may cover time that precedes the job's next
-// period. For example, a new job with a WithStartAt of 12:00 may be triggered at 09:30. That is
-// refused only if the time before 09:30 was given up, or belongs to another job.
+// ownsTimeBeforeStart reports whether a manual run is allowed although the job's next period has
+// not started yet. For example, a new job with a WithStartAt of 12:00 may be triggered at 09:30.
+// The result is false only if the time that the run would cover was given up, or belongs to another
+// job.
 func (j *Job) ownsTimeBeforeStart(p plan, c Checkpoint) bool {
 	// The job has owed the tick of 09:00, and WithStartAt has given that up with its period.
 	if p.dropsTicks(c) {
@@ -235,15 +245,16 @@ func (j *Job) ownsTimeBeforeStart(p plan, c Checkpoint) bool {
 	return !j.config.Host.HasJob(p.isOldName)
 }
 
-// logDrop logs the ticks or the time that Since or WithStartAt gives up before the period that
-// starts at the time previous. It is called before the commit, because the replica may die right
-// after the commit.
+// logDrop logs any owed ticks or time that no run will cover because of Since or WithStartAt. The
+// argument previous is the start of the period that is about to run. logDrop is called before the
+// commit, because a replica that died right after the commit would never log the gap.
 func (j *Job) logDrop(ctx context.Context, p plan, c Checkpoint, previous time.Time) {
 	switch ended := p.ended(c); {
 	case p.dropsTicks(c) && (previous.After(ended) || !p.isBackfilling(c)):
-		// Owed ticks are left out. That gets a warning even if a period of a new schedule covers
-		// their time. A backfill gets the warning only if it leaves a gap, because its Next is no
-		// tick: in an hourly backfill from 09:00, a WithStartAt of 09:30 leaves out nothing.
+		// Warn that owed ticks are left out, even if the coming period covers their time. But in a
+		// backfill, warn only if there is a gap. Suppose that an hourly job is backfilled from
+		// 09:00, and has a WithStartAt of 09:30. Next is then 09:00:00.001, which dropsTicks
+		// mistakes for an owed tick before WithStartAt. In fact, nothing is left out.
 		j.warnOfDrop(c.Next, ended, previous)
 	case previous.After(ended) && j.mayHaveRun(ctx, ended):
 		j.logGap("WithStartAt", ended, previous)
@@ -251,8 +262,9 @@ func (j *Job) logDrop(ctx context.Context, p plan, c Checkpoint, previous time.T
 }
 
 // mayHaveRun reads the history, and reports whether the job may have had a run at or before the
-// given time. If it had none, the time before its first period is no gap. After a rename, for
-// example, the job with the old name has covered that time.
+// given time. logDrop logs no gap for a job without such a run, because the job is new and has left
+// nothing out. After a rename, for example, the job with the old name has covered the time before
+// the new job's first period.
 func (j *Job) mayHaveRun(ctx context.Context, through time.Time) bool {
 	read, _ := j.driver.config.Access.Engine.Jobs().ReadJob(ctx, j.name)
 	if !read.Answered() {
