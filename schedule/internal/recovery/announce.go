@@ -118,8 +118,9 @@ func (j *Job) announce(mode announceMode) (sent <-chan struct{}) {
 	// A refresh never marks a row as stopped (deleted or invalid), because a refresh can be out of
 	// date. Suppose that a row is deleted at 00:40. It is restored at 00:45, and another replica
 	// announces it. This replica may still be refreshing an older list of jobs, which has the
-	// deleted row. If that refresh marked the row as stopped, an edit at 01:10 would not inherit a
-	// missed tick of 01:00.
+	// deleted row. If that refresh marked the row as stopped, the mark would stay until the row's
+	// next announcement. If all replicas stopped before then, an edit at 01:10 would not inherit
+	// the missed tick of 01:00.
 	stopped := !refresh && j.isStoppedRow()
 	switch {
 	case j.Host.Removed() && !stopped, j.isFinishedRow():
@@ -152,8 +153,8 @@ func (j *Job) announce(mode announceMode) (sent <-chan struct{}) {
 //
 // Suppose that a row is deleted at 00:40, and restored at 00:45, while the old Job's announcement
 // of the deletion is still queued. If that announcement were sent, the nodes would mark the
-// restored row as stopped. A stopped row leaves no ticks to inherit, so an edit at 01:10 would not
-// inherit a missed tick of 01:00.
+// restored row as stopped until its next announcement. A stopped row leaves no ticks to inherit. So
+// if all replicas stopped before then, an edit at 01:10 would not inherit the missed tick of 01:00.
 func (j *Job) isStoppedRow() bool {
 	return j.Row != nil && j.Row.Stopped.Load() && j.current.Load() == j
 }

@@ -137,10 +137,9 @@ func (j *Job) confirmed() bool {
 	}
 	row.mu.Lock()
 	defer row.mu.Unlock()
-	// Removed is called twice on purpose. The first call only saves asking the source about a
-	// removed job. The second call covers a race. Suppose that an answer shows a changed row just
-	// after the first call. The Job is removed, and validUntil is then extended. Without the second
-	// call, the outdated Job would count as current.
+	// The source need not be asked about a removed job. An answer that shows a changed row removes
+	// the Job, and then extends validUntil all the same. So a valid answer counts only if the Job
+	// has not been removed.
 	if j.Host.Removed() || time.Now().Before(row.validUntil) {
 		return !j.Host.Removed()
 	}
