@@ -8,6 +8,7 @@ const (
 	// for a job without a stored schedule.
 	MaxDefaultGrace = 30 * time.Second
 	// JobTTL is how long a node keeps a job's history, and keeps the job in the list of jobs, after
-	// a run last stored its result. Writing a tick record can give the history a later expiry.
+	// a replica last stored a run's result or the job's schedule. Writing a tick record can give
+	// the history a later expiry.
 	JobTTL = 7 * 24 * time.Hour
 )

@@ -16,8 +16,8 @@ type LateRead struct {
 	Ended bool
 	// Lost is the owner token of the claim that closed the tick as lost on the node, or "".
 	Lost string
-	// If an interrupted run was started again, Attempt is the number of the newest attempt on the
-	// node, and the field Again is the owner token of that attempt's claim. Otherwise both are
+	// If the node has a retry of the tick that has no result yet, Attempt is the number of that
+	// attempt, and the field Again is the owner token of that attempt's claim. Otherwise both are
 	// zero.
 	Attempt int
 	Again   string

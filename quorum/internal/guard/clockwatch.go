@@ -159,9 +159,9 @@ func (w *clockWatch) attributeToLocal(step, wallShift, limit time.Duration) {
 	for _, g := range w.guards {
 		g.clock.clearStep(step, limit, math.MaxInt64)
 	}
-	// Skip the callback if the missed time is within the limit, because each lock's validity
-	// already allows for that much clock drift. The callback would log a needless warning, and
-	// could discard the rounds that are in flight.
+	// Skip the callback if the missed time is within the limit. A step of that size is ignored on a
+	// node's clock too; see vote.StepLimit. The callback would log a needless warning, and could
+	// discard the rounds that are in flight.
 	if missed := step - wallShift; missed.Abs() > limit && w.settings.OnLocalClockStep != nil {
 		w.settings.OnLocalClockStep(missed)
 	}

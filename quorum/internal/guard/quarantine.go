@@ -37,7 +37,7 @@ func QuarantineOf(r script.Reply) Quarantine {
 }
 
 // nodeQuarantineEnd returns when a quarantine ends as far as the node knows, by the node's clock.
-// The arguments are fields of ql:node:
+// The arguments are the fields since, from and max of ql:node:
 //
 //   - since: when the dataset was first admitted
 //   - from: the earliest time at which the dataset may vote
