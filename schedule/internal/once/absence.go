@@ -158,10 +158,10 @@ func (p plan) canRuleOutEdit(c Checkpoint, read ledger.Snapshot) bool {
 	// 11:45. The nodes then show neither the edit nor any run, so the row would look absent.
 	kept := read.DataSince() // if the job's records have expired, the time of its last claim
 	lostNoData := !kept.IsZero() && kept.Before(p.due(c.Done).Add(maxPoll))
-	// Next must fit the present schedule. The nodes keep a job's old schedule for only a week, so
-	// Next may be the only sign of an edit. Suppose that the row is done through 09:00, and now has
-	// a tick every 15 minutes. Without an edit, Next would be 09:15. A Next of 10:00 shows that the
-	// row had another schedule.
+	// Next must fit the present schedule. A job's stored schedule can expire once no replica has
+	// had the job for a week, so Next may be the only sign of an edit. Suppose that the row is done
+	// through 09:00, and now has a tick every 15 minutes. Without an edit, Next would be 09:15. A
+	// Next of 10:00 shows that the row had another schedule.
 	hasSameTimes := c.owesFrom(p.unbounded().after(c.Done))
 	return lostNoData && hasSameTimes
 }

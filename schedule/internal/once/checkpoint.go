@@ -55,10 +55,10 @@ func (c Checkpoint) equal(other Checkpoint) bool {
 // through returns the checkpoint of a job that is done through t.
 func (p plan) through(t time.Time) Checkpoint { return Checkpoint{wholeMs(t), p.after(t)} }
 
-// showsCommit reports whether Done is a tick that has committed. The result is false after Skip or
-// an operator's edit, because no run has set Done then. If the result were true, the replica would
-// look on the nodes for the run at Done. It would find none, and would wrongly warn that another
-// service shares the table.
+// showsCommit reports whether Done is a tick that has committed. The result is false after Skip, or
+// after an edit that isSetByOperator recognizes, because no run has set Done then. If the result
+// were true, the replica would look on the nodes for the run at Done. It would find none, and would
+// wrongly warn that another service shares the table.
 func (p plan) showsCommit(c Checkpoint) bool { return p.isTick(c.Done) && !c.isSetByOperator() }
 
 // past returns a checkpoint whose next period starts at t, and which does not show t as committed.

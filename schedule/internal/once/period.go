@@ -197,11 +197,11 @@ func (p plan) isUnsafeToStore(known Checkpoint, now time.Time) bool {
 	// through 09:00, and it is 10:05. Another replica may have committed the tick of 10:00 before
 	// the deletion. At 09:55 no tick is due, so the copy is safe.
 	isTickDue := late >= 0
-	// The exception is a copy from before the job's first commit, which is stored even if a tick is
-	// due. The Done of such a copy is usually not a scheduled time. Suppose that an hourly row is
-	// created at 09:59:30, which becomes its Done. A failover loses the checkpoint, and the replica
-	// notices only at 10:00. If the copy counted as unsafe, the replica would give up the row's
-	// first tick.
+	// But a copy that may be from before the job's first commit is stored even if a tick is due.
+	// That is a reminder's copy, or any copy whose Done is not a scheduled time. Suppose that an
+	// hourly row is created at 09:59:30, which becomes its Done. A failover loses the checkpoint,
+	// and the replica notices only at 10:00. If the copy counted as unsafe, the replica would give
+	// up the row's first tick.
 	hasCommit := !p.spec.HasOneTick() && p.spec.Has(known.Done)
 	return isTickDue && hasCommit
 }
