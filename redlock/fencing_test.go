@@ -75,6 +75,9 @@ func TestTokensIncreaseForLegacyClientsWithSlowClocks(t *testing.T) {
 			t.Parallel()
 			inBubble(t, 3, func(f *fixture) {
 				f.admitAll()
+				for _, n := range f.nodes {
+					n.Refuse("ERR not now", "forget") // so the counter is left to expire
+				}
 				l := f.mustLock(&f.process(redlock.Config{}).user, "k")
 				f.wantErr(l.Unlock(f.Context()))
 				last := l.Token()
@@ -100,7 +103,8 @@ func TestTokensIncreaseForLegacyClientsWithSlowClocks(t *testing.T) {
 }
 
 // Clients of two releases, with wrong clocks, use each name a few times. The nodes restart, and
-// their clocks differ.
+// their clocks differ. The clients delete most counters, so for every second name the nodes refuse
+// that, and the counter expires.
 func TestTokensIncreaseAfterFencingCountersExpire(t *testing.T) {
 	t.Parallel()
 	const names, uses = 30, 4
@@ -134,6 +138,9 @@ func TestTokensIncreaseAfterFencingCountersExpire(t *testing.T) {
 			for i := range names * uses {
 				if i%uses == 0 {
 					last = 0
+					for _, n := range f.nodes {
+						n.Refuse([]string{"", "ERR not now"}[i/uses%2], "forget")
+					}
 				}
 				pause := upTo(time.Hour)
 				if random.IntN(4) == 0 {
