@@ -30,10 +30,14 @@ func (r Snapshot) OtherSchedules(description string) (byNode [][]script.FormerSc
 	return byNode
 }
 
-// ScheduleReplaced reports whether any node shows that the job's schedule was replaced later than
-// the argument after. The argument description identifies the schedule that the caller has now. The
-// result stopped is true if each node that shows a replacement also shows that the job's row was
-// deleted or invalid at that moment.
+// ScheduleReplaced reports whether the job's schedule was replaced since the given time, and
+// whether the job's row was deleted first. The argument description identifies the schedule that
+// the caller has now. The two results mean:
+//
+//   - replaced: at least one node shows a replacement since that time, or still has another
+//     schedule than the caller's.
+//   - stopped: all of those nodes also show that the row was deleted or invalid before it got the
+//     new schedule.
 //
 // Suppose that a row's checkpoint is at 08:00, and that the row gets a new schedule at 08:30. The
 // caller passes 08:00, and must decide whether the job's next run covers the time from 08:00 on:

@@ -97,7 +97,8 @@ func DecideAnswerWhileJoining(
 //
 // Suppose that node D is added at 07:00. A replica with the previous list of nodes runs the tick of
 // 08:00, and writes the result only to the old nodes. Later the old nodes leave the list. D has
-// data for 08:00 but no result, which suggests that the tick was lost; see LacksResult.
+// been up since before 08:00 and has no result, so the tick could be reported as lost; see
+// LacksResult. Copying the result to D while the old nodes are still listed prevents that report.
 func (r Snapshot) LackingResults() map[int64]script.RunResult {
 	results := make(map[int64]script.RunResult)
 	for _, j := range r.nodes {

@@ -8,9 +8,12 @@ import (
 // A LateRead is one node's record of an overdue tick.
 type LateRead struct {
 	vote.Read
-	// Forgot means that the node's dataset is newer than the tick, as after a restart. But Forgot
-	// is false if the node has since pruned ticks of that age. Such a node may have stored a report
-	// of the tick after its restart, and then have pruned that report.
+	// Forgot means that a restart explains why the node may lack the tick: the node's dataset is
+	// newer than the tick, and pruning cannot have removed the tick since.
+	//
+	// Suppose that most nodes restart at 08:30, store a report of the tick of 08:00, and later
+	// prune that report. If Forgot were still true for those nodes, DecideLate would return
+	// LateForgotten again, and the tick could be reported twice.
 	Forgot bool
 	// Ended means that the node has the result of the tick's run.
 	Ended bool

@@ -17,16 +17,18 @@ import (
 // must be reported. Or the tick ran with records on the two restarted nodes while the third node
 // was offline, and a report would be false. The functions here estimate which is the case.
 
-// LacksResult reports whether the result of the tick scheduled at the given time, in ms, is missing
-// although a node should have it. That requires all of the following:
+// LacksResult reports whether some node should have a result for the tick scheduled at the given
+// time, in ms. The caller must already know that no node shows a result, as with LateForgotten.
 //
-//   - A node has kept its data, or has stored the schedule, since before the tick.
-//   - Each node that answered either has the tick, or has not pruned ticks of that age.
-//   - No node has a tick record that promises no result.
-//   - Later ticks do not show that the tick was run or reported; see wasHandled.
+// A node should have the result if it has kept its data, or has stored the schedule, since before
+// the tick. But LacksResult returns false if one of these facts explains the missing result:
 //
-// A missing result is only a sign that the tick did not finish, because a restarted node may have
-// loaded an old copy of its data. That sign is still a reason to report the tick.
+//   - A node lacks the tick, and has pruned ticks of that age.
+//   - A node's tick record says that no result follows, as for a skipped tick.
+//   - Later ticks suggest that the tick was run or reported; see wasHandled.
+//
+// If LacksResult returns true, the caller treats the tick as possibly unfinished. The tick may
+// still have finished, because a restarted node may have loaded an old copy of its data.
 func (r Snapshot) LacksResult(at int64, description string) (lacks bool) {
 	for i, j := range r.nodes {
 		t, has := r.ticks[i][at]

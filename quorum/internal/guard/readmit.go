@@ -75,6 +75,10 @@ func (g *Guard) retryCalls(
 	}
 	err := g.execGuarded(ctx, &subset, id)
 	for k, i := range indexes {
+		// A call that is not void always takes the retry's reply. After a restart, for example, the
+		// first reply says only that the dataset is unknown. The caller needs the retry's reply to
+		// learn that the node is in quarantine.
+		//
 		// A void call has set its key. Unless the retry wins a vote, the call stays void, so that
 		// the caller knows of the key and releases it.
 		wonVote := err == nil && succeeded(&subset.Calls[k])

@@ -188,14 +188,14 @@ func (j *Job) firstCheckpoint(ctx context.Context, p plan) (Checkpoint, error) {
 	if last = p.lastPlainTick(read.Runs().All); last.IsZero() {
 		return c, nil
 	}
-	// The job gains WithExactlyOnce. If its last plain tick was 09:00, its checkpoint must continue
-	// from 09:00. With c, the checkpoint of a new job, a row would repeat all ticks from its Since
-	// on. The exception is a row that was absent from 09:00 until a Since of 11:30. That row gets
-	// c, and so starts at 11:30.
+	// The job has so far run without WithExactlyOnce. Suppose that its last tick was 09:00. The
+	// first checkpoint must then continue from 09:00. The checkpoint of a new job (c) would make a
+	// row repeat all ticks from its Since on. Only a row that was absent from 09:00 until a later
+	// Since, such as 11:30, starts as a new job.
 	//
-	// wasAbsent assumes that a tick lies between 09:00 and the Since, so owesBefore checks that
-	// first. Otherwise a row with a Since of yesterday could be taken for absent, get c, and repeat
-	// its ticks from yesterday on.
+	// Ask wasAbsent only if a tick lies after 09:00 and before the Since (owesBefore). If the Since
+	// is yesterday, the row cannot have been absent from 09:00 until then. But wasAbsent does not
+	// check that. It could return true, and the row would repeat its ticks from yesterday on.
 	if had := p.unbounded().through(last); had.owesBefore(p.earliest()) &&
 		p.wasAbsent(had, read, j.config.Ticks.Recorder.Description(), j.absent.After(last)) {
 		return c, nil
