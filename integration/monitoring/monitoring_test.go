@@ -26,6 +26,11 @@ const (
 const oddName = "sync \"crm\"\\\nü"
 
 // The subtests share one Prometheus and run in order, because an alert takes a minute to fire.
+//
+// Known limit: the services run in real time, in this process. If it gets only a small share of a
+// processor, they miss ticks and scrapes for minutes, and other alerts fire than those expected.
+// TestAlertsOfAnElector fails then too. To see that, run ".ci/nightly change" beside this test on
+// two cores, with further load.
 func TestWithPrometheus(t *testing.T) {
 	t.Parallel()
 	require(t, "prometheus")
