@@ -38,6 +38,19 @@ func TestRunLockHolder(t *testing.T) {
 	}
 }
 
+// A has crashed during its run. The third node has the key of a try by B, which got no majority.
+func TestLeftoverKeyDoesNotProlongTheRunLockOfAnotherReplica(t *testing.T) {
+	t.Parallel()
+	crashed, leftover := intact.lockedAt("08:00", byA), intact.lockedAt("08:59:59", byB)
+	crashed.stored.LockTTL = 2 * time.Second
+	leftover.stored.LockTTL = 9 * time.Second
+	r := NewSnapshot(jobsOf(crashed, crashed, leftover))
+	holder, _ := r.RunLockHolder(time.Minute)
+	if got := r.RunLockTTL(holder); holder != "A" || got != 2*time.Second {
+		t.Errorf("got a run lock of %q for %v, want one of A for 2s", holder, got)
+	}
+}
+
 func TestScheduleSinceAndPrunedUpTo(t *testing.T) {
 	t.Parallel()
 	job := func(scheduleSince, low int64, description string) *script.Job {
