@@ -57,6 +57,8 @@ func TestWhatAJobWithACheckpointSaysOfATick(t *testing.T) {
 	healthy := once.reporting(reportAt("08:00:30", "08:00", 0, time.Hour))
 	neverLoaded := reportAt("08:59", "08:30", 1, 30*time.Minute)
 	neverLoaded.AsOf = 0
+	paused := owing
+	paused.stored.Pause = script.Control{Version: msAt("08:30") * 1000, Since: msAt("08:30")}
 	manual := failed
 	manual.Record.Owner += ".m"
 	for _, c := range []struct {
@@ -72,6 +74,8 @@ func TestWhatAJobWithACheckpointSaysOfATick(t *testing.T) {
 			owed + "; it succeeded on A before the checkpoint moved back"},
 		{"it has failed with an empty error", thrice(owing.with(attempted("08:00").failedWith(""))),
 			owed + "; next attempt at 2025-11-29 08:00:06 UTC; attempt 1 failed on A: "},
+		{"it has failed, and the job is paused", thrice(paused.with(failed)),
+			owed + "; attempt 1 failed on A: timeout"},
 		{"a replica without the option has reported it as lost",
 			thrice(owing.with(attempted("08:00").reportedLostAt("08:01"))),
 			owed + "; attempt 1 on A was lost"},
