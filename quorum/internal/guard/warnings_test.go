@@ -4,7 +4,9 @@ import (
 	"testing"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/quorum/internal/guard"
 )
 
 func TestAWeakerSetupGetsItsOwnWarning(t *testing.T) {
@@ -43,6 +45,24 @@ func TestAServerThatIsLoadingIsNotSaidToLackMinReplicas(t *testing.T) {
 		wantText(t, c.check(), "LOADING")
 		if c.logged("min-replicas-to-write") {
 			t.Errorf("got the warnings %q, want none about a setting that the server has", c.log)
+		}
+	})
+}
+
+func TestADuplicateIsNotSaidToRefuseRequests(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *fakenode.Node) {
+		settings := service
+		sealed.Open(&settings).OnRefusal = func(node int, err error) {
+			if err != nil {
+				t.Errorf("node %d: got the refusal %q, want none", node, err)
+			}
+		}
+		nodes := newClients(t, settings, server, server)
+		wantNil(t, nodes[0].admit())
+		duplicate := nodes[1]
+		wantIs(t, duplicate.vote("k"), guard.ErrDuplicate)
+		if !duplicate.logged(guard.ErrDuplicate.Error()) {
+			t.Errorf("got the warnings %q, want one about the duplicate", duplicate.log)
 		}
 	})
 }
