@@ -1,9 +1,13 @@
 package recovery
 
 import (
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
@@ -120,5 +124,49 @@ func TestRunOfALaterTickDoesNotDelayTheReportAfterALoss(t *testing.T) {
 		s.at("02:00")
 		r.claim("02:00")
 		r.scan().want("lost 01:00")
+	})
+}
+
+// The nodes restart one by one, so the run keeps its lock, but no record of the run is left.
+func TestLastAttemptIsReportedAfterALossOnlyOnceItHasStopped(t *testing.T) {
+	play(t, func(s *scene) {
+		o := repeatUnfinished
+		o.attempts = 2
+		r := s.at("00:30").replica(o)
+		s.at("01:00")
+		r.crashIn("01:00")
+		r.passUntil("01:01").want("attempt 2 of 01:00")
+		last := r.grants[0]
+		r.AttemptStarted(last.At, last.Attempt)
+		for node := range 3 {
+			s.restart(r, empty, node)
+		}
+		r.passUntil("01:05").want()
+		r.interrupt(last)
+		r.passUntil("01:07").want("lost 01:00")
+		for _, report := range r.reports {
+			if got := report.Reason(); !strings.Contains(got, claim.DataLossDetail) {
+				s.Errorf("got the reason %q, want %q", got, claim.DataLossDetail)
+			}
+		}
+	})
+}
+
+// The claims of more ticks have failed than the replica remembers one by one. A scan finds all but
+// the newest tick missed, and the nodes lose their data before the report.
+func TestNewestTickOfALongOutageIsReportedAfterALoss(t *testing.T) {
+	play(t, func(s *scene) {
+		r := s.at("01:00:30").replica(options{when: gocron.DurationJob(time.Minute)})
+		for i := range ledger.MaxTicks + 1 {
+			due := at("01:01").Add(time.Duration(i) * time.Minute)
+			time.Sleep(time.Until(due))
+			r.Claimed(due, claim.ErrTickUndecided)
+		}
+		r.shutDown = true // keeps this scan from reporting
+		r.scan().want()
+		r.shutDown = false
+		s.restart(r, empty, 0, 1, 2)
+		s.at("02:41:45")
+		r.scan().want("lost 01:01 to 02:41")
 	})
 }
