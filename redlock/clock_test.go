@@ -348,7 +348,9 @@ func TestSuspendedMachine(t *testing.T) {
 							f.Errorf("%v remaining at the first check, the keys have %v", left, time.Until(until))
 						}
 					}
-					time.Sleep(600 * time.Millisecond) // time to reconnect
+					// A probe may have been lost just before the machine woke. The next one can take
+					// longer than ProbeInterval, because probes are spread over their timeout.
+					time.Sleep(time.Second)
 					f.wantNoStepLogged(b)
 					_ = f.tryLock(&a.user, "other") // contacts the nodes
 					time.Sleep(100 * time.Millisecond)
