@@ -67,8 +67,8 @@ func TestPeriodsOfARowThatChanges(t *testing.T) {
 			s.wantLog(1, "WARN.*ticks before the row's Since do not run")
 		}, []period{{2, 12}}},
 		"a lower Since lets a backfill reach further back": {func(s *service) {
-			s.restoreRow(every(6), -3)
 			s.before(s.transactions.Load()+1, func() { s.backfill(-12) })
+			s.restoreRow(every(6), -3)
 		}, []period{{-3, 0}, {0, 6}, {6, 12}}},
 		"a backfill after an absence starts at its own time": {func(s *service) {
 			s.putRow(nil)

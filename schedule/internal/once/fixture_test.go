@@ -303,7 +303,10 @@ func (s *service) setCheckpoint(done, next float64) {
 }
 
 // before calls f right before the n-th transaction, so that no idle load can find its effect first.
+// Replicas may be running.
 func (s *service) before(n int64, f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.hook = func(_ context.Context, _ string, advance func() error) error {
 		if s.transactions.Load() == n {
 			f()
@@ -367,10 +370,13 @@ func (s *service) Advance(
 	ctx context.Context, job string, from, to schedule.Checkpoint, work workFunc,
 ) error {
 	advance := func() error { return s.store.Load().Advance(ctx, job, from, to, work) }
-	if s.hook == nil {
+	s.mu.Lock()
+	hook := s.hook
+	s.mu.Unlock()
+	if hook == nil {
 		return s.query(ctx, &s.transactions, advance)
 	}
-	return s.query(ctx, &s.transactions, func() error { return s.hook(ctx, job, advance) })
+	return s.query(ctx, &s.transactions, func() error { return hook(ctx, job, advance) })
 }
 
 func (s *service) MaxTransactions() int { return min(cap(s.pool), max(cap(s.pool)-1, 1)) }
