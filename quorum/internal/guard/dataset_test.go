@@ -53,6 +53,43 @@ func TestTrustAOFAppliesIfAClientBeginsWithARenewal(t *testing.T) {
 	})
 }
 
+// Redis rewrites the append-only file when CONFIG SET switches it on, and also when the file has
+// grown. Only in the first case does the file lack writes until the rewrite has ended.
+func TestTrustAOFWaitsForTheRewriteOfAFileThatWasSwitchedOff(t *testing.T) {
+	type file struct {
+		sync      redisnode.Sync
+		rewriting bool
+	}
+	off := file{sync: redisnode.SyncLater}
+	on := file{sync: redisnode.SyncAlways}
+	rewriting := file{sync: redisnode.SyncAlways, rewriting: true}
+	for name, row := range map[string]struct {
+		beforeRestart []file
+		want          func(*testing.T, error)
+	}{
+		"a restart during that rewrite":      {[]file{off, rewriting}, wantQuarantine},
+		"a restart after that rewrite":       {[]file{off, rewriting, on}, wantNil},
+		"a restart during a routine rewrite": {[]file{rewriting}, wantNil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, server *fakenode.Node) {
+				c := newClient(t, trustsAOF, server)
+				wantNil(t, c.admit())
+				for _, f := range row.beforeRestart {
+					c.route.describe = func(s *redisnode.ServerInfo) {
+						s.Sync, s.RewritePending = f.sync, f.rewriting
+					}
+					time.Sleep(time.Minute) // so the health check reads the settings again
+					wantNil(t, c.check())
+				}
+				c.route.describe = nil
+				server.Restart()
+				row.want(t, c.check())
+			})
+		})
+	}
+}
+
 // Before Redis 7.0, INFO does not show whether a process has replicated another's data.
 func TestAClientWithoutTrustAOFWaitsAfterARestartOfAnOldRedis(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *fakenode.Node) {
