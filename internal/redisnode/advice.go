@@ -75,11 +75,14 @@ func (n *RedisNode) explain(err error) error {
 	return Mark(fmt.Errorf("%w; it has never answered. %s", err, advice), errAdvised)
 }
 
-// withTLSAdvice adds advice on TLS to explained if the group's primary has always hung up on plain
-// connections. The sentinels may accept those although their servers do not.
+// withTLSAdvice adds advice on TLS to explained if the group's primary has never answered, and
+// fails as it would with the wrong scheme. The sentinels and their servers can differ in whether
+// they use TLS.
 func (n *RedisNode) withTLSAdvice(explained, cause error) error {
 	isPlain := n.client.Options().TLSConfig == nil
-	if n.reached.Load() || !isPlain || !IsHangUp(cause) {
+	isSchemeError := errors.As(errors.Join(cause, n.group.primary.lastDialErr()), new(*schemeError))
+	suggestsScheme := isSchemeError || (isPlain && IsHangUp(cause))
+	if n.reached.Load() || !suggestsScheme {
 		return explained
 	}
 	return fmt.Errorf("%w. %s", explained, n.schemeAdvice())

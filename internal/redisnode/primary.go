@@ -84,6 +84,13 @@ func (w *primaryWatch) wasNamed() bool {
 	return w.addr != ""
 }
 
+// lastDialErr returns why the last dial of the primary failed, or nil.
+func (w *primaryWatch) lastDialErr() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.dialErr
+}
+
 // explain adds the primary to the error of a server that is silent or gone. It returns nil for any
 // other error, and if no sentinel has ever named a primary. If one has, the address is right, so
 // the result has no advice about it.

@@ -54,20 +54,41 @@ func TestOnlyAPrimaryThatTheSentinelsHaveJustNamedIsCalledDown(t *testing.T) {
 	}
 }
 
-// A primary that has answered before accepts plain connections.
+// The sentinels and their servers can differ in whether they use TLS. But a primary that has
+// answered before accepts this client's connections.
 func TestOnlyAPrimaryThatHasNeverAnsweredGetsAdviceOnTLS(t *testing.T) {
 	t.Parallel()
-	for reached, want := range map[bool]bool{false: true, true: false} {
-		node, err := Dial("redis://127.0.0.1:1?master_name=m", time.Second) // it does not connect
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer node.Close()
-		node.group.primary.named("127.0.0.2:6379")
-		node.reached.Store(reached)
-		got := node.Explain(io.EOF).Error()
-		if strings.Contains(got, "rediss://") != want || !strings.Contains(got, "127.0.0.2:6379") {
-			t.Errorf("reached %v: got %q, want the primary, and advice on TLS: %v", reached, got, want)
+	const primary = "127.0.0.2:6379"
+	silentHandshake := handshakeError(context.DeadlineExceeded)
+	for _, c := range []struct {
+		scheme       string
+		err, dialErr error
+		advice       string // "": none
+	}{
+		{"redis", io.EOF, nil, adviceTLS},
+		{"rediss", silentHandshake, nil, adviceNoTLS},
+		{"rediss", ErrTimeout, silentHandshake, adviceNoTLS}, // during the next dial
+		{"rediss", handshakeError(io.EOF), nil, adviceNoTLS},
+		{"rediss", io.EOF, nil, ""}, // after the handshake
+		{"rediss", ErrTimeout, syscall.ECONNREFUSED, ""},
+	} {
+		for _, reached := range []bool{false, true} {
+			node, err := Dial(c.scheme+"://127.0.0.1:1?master_name=m", time.Second) // it does not connect
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer node.Close()
+			node.group.primary.named(primary)
+			node.group.primary.dialErr = c.dialErr
+			node.reached.Store(reached)
+			want := c.advice
+			if reached {
+				want = ""
+			}
+			got := node.Explain(c.err).Error()
+			if _, advice, _ := strings.Cut(got, ". "); advice != want || !strings.Contains(got, primary) {
+				t.Errorf("%s, reached %v: got %q, want the primary and %q", c.scheme, reached, got, want)
+			}
 		}
 	}
 }
