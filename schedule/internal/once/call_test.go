@@ -159,6 +159,8 @@ func TestManualRunsAroundTheBoundsOfAJob(t *testing.T) {
 				schedule.WithStartAt(minute(2)), schedule.WithStopAt(minute(6))},
 			prepare: func(s *service) {
 				s.define(s.rows, "new", every(2), nil, schedule.WithStartAt(minute(6)))
+				s.mu.Lock()
+				defer s.mu.Unlock()
 				s.rows["new"] = withSince(s.rows["new"], minute(4))
 			}, at: minute(1.5), from: 0},
 	} {

@@ -202,7 +202,12 @@ func TestLoadThatACommitOvertakesBringsNoTickBack(t *testing.T) {
 	inBubble(t, func(s *service) {
 		s.define(s.added, "bill", every(1), takes(10*time.Second, nil))
 		s.startOn(s.client(), slowAnswer{s, 4 * time.Second})
-		until(1.12)
+		// An idle load just before minute 1 delays the run by up to 4 s, so wait for the run to
+		// start. The load of Skip then lasts from second 7 to second 11 of that run.
+		for len(s.callsOf("bill")) == 0 && time.Now().Before(minute(1.1)) {
+			time.Sleep(100 * time.Millisecond)
+		}
+		time.Sleep(7 * time.Second)
 		s.must(s.replicas[0].Skip(s.Context(), "bill", minute(0))) // it only loads
 		s.wantOwed(s.replicas[0], 0, "")
 	})
