@@ -191,7 +191,7 @@ func (c tickCheck) checkClaimedOnTime() {
 		}
 		end, ok := c.healthyFor(t, c.at.Add(-time.Second), actWithin+time.Second, waits...)
 		if ok && end.Equal(by) && t.job.isDue(c.at) {
-			if t.job.overlap == schedule.OverlapWait && c.metLockOfFaultyReplica(by) {
+			if t.job.overlap == schedule.OverlapWait && c.metLockOfFaultyReplica(c.id.job, c.at, by) {
 				c.counts.excuse(waitedForStrayLock)
 			} else {
 				c.fail("was not claimed on time, although " + t.by.name + " had its row")

@@ -124,17 +124,24 @@ func (c tickCheck) awaitsAttempt(then time.Time) bool {
 	return false
 }
 
-// metLockOfFaultyReplica reports whether, between the tick and a time, a node refused the run lock
+// metLockOfFaultyReplica reports whether, between two times, a node refused the job's run lock
 // because of a process that could not release it.
-func (c tickCheck) metLockOfFaultyReplica(by time.Time) bool {
+func (c *checker) metLockOfFaultyReplica(job string, from, to time.Time) bool {
 	return slices.ContainsFunc(c.refusals, func(r refusal) bool {
-		return r.job == c.id.job && !r.at.Before(c.at) && r.at.Before(by) &&
+		return r.job == job && !r.at.Before(from) && r.at.Before(to) &&
 			c.processes[r.holder].faultDuring(r.at.Add(-redlock.DefaultTTL), r.at) != ""
 	})
 }
 
-// waitsForRun reports whether a tick of the job was due during a run, under OverlapWait.
+// waitsForRun reports whether a tick of the job was due during a run, under OverlapWait. A run lock
+// also counts if its holder failed before the run began, because other replicas cannot know that.
 func (c *checker) waitsForRun(j jobConfig, at time.Time) bool {
-	return j.overlap == schedule.OverlapWait && slices.ContainsFunc(c.runs[j.name],
-		func(r *attempt) bool { return r.began.Before(at) && r.ended.After(at) })
+	if j.overlap != schedule.OverlapWait {
+		return false
+	}
+	metRun := slices.ContainsFunc(c.runs[j.name], func(r *attempt) bool {
+		return r.began.Before(at) && r.ended.After(at)
+	})
+	lastClaim := at.Add(min(j.graceOrDefault(), j.every))
+	return metRun || c.metLockOfFaultyReplica(j.name, at, lastClaim)
 }
