@@ -10,8 +10,9 @@ import (
 // replica ignores pauses.
 const ClaimSuffix = ".c"
 
-// isFromEarlierVersion reports whether an owner token has no suffix. The identity may contain any
-// character, but the random part after it contains no dot.
+// isFromEarlierVersion reports whether an owner token lacks a suffix such as ClaimSuffix. A token
+// ends in "<identity>/<random part><suffix>". A suffix starts with a dot, and the random part has
+// none. The replica's identity may contain dots, so only the text after the last slash counts.
 func isFromEarlierVersion(owner string) bool {
 	return owner != "" && !strings.Contains(owner[strings.LastIndexByte(owner, '/')+1:], ".")
 }

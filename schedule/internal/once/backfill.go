@@ -32,9 +32,11 @@ import (
 //	the tick of 12:00  12:00  13:00         11:00 to 12:00
 //
 // The state "in progress" distinguishes a backfill from a backlog, in which the job is merely
-// behind. In a backlog, replicas do not repeat a tick that has had a plain run (facts.ranPlain).
-// They also take a Since after an owed tick as the sign of an edit or an absence
-// (plan.isReplacedByEdit, Job.checkAbsence). Neither rule applies in a backfill.
+// behind. Two rules apply to a backlog, but not to a backfill:
+//
+//   - A tick that has had a plain run does not run again (facts.ranPlain).
+//   - If the row's Since is later than an owed tick, the replica assumes that the row was edited or
+//     was absent (plan.isReplacedByEdit, Job.checkAbsence).
 
 // splitsPeriod reports whether an operator has asked for a backfill of whole periods, but has set
 // Done between two scheduled times. The first period then starts at the result of periodStart,

@@ -13,7 +13,8 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
-// This file makes the transaction of a run. The examples are about an hourly job.
+// This file runs a job's function in the transaction that moves the job's checkpoint. The examples
+// are about an hourly job.
 
 // A Run is a run that this replica has claimed.
 type Run struct {

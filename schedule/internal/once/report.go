@@ -49,7 +49,8 @@ func newReporter(d *Driver) *reporter {
 	return &reporter{driver: d, wake: make(chan struct{}, 1), looks: make(map[*Job]time.Time)}
 }
 
-// look makes the reporter look at a job at a time, or sooner. It does not block.
+// look schedules a check of whether j needs a report. If an earlier check of j is already
+// scheduled, only that check takes place. look does not block.
 func (r *reporter) look(j *Job, at time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -131,8 +132,9 @@ func (r *reporter) send(ctx context.Context, jobs []*Job) {
 // next returns the report that a job needs now, if any. While the job owes ticks, next also
 // schedules the job's next check.
 //
-// A job that has no earlier report (j.reported) needs one as soon as it is loaded, even if it owes
-// nothing. An operator may have edited the checkpoint while no replica was up.
+// A watcher sends its first report as soon as the checkpoint is loaded, even if the job owes
+// nothing. Suppose that the nodes list 10:00 as owed, and that an operator raises Done past 10:00
+// while no replica is up. Without a new report, the nodes would still list that tick.
 func (r *reporter) next(j *Job) (report script.OwedReport, needed bool) {
 	asOf := j.copyAsOf.Load() // before the copy is read
 	c, loaded := j.checkpoint()

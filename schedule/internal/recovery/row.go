@@ -137,9 +137,9 @@ func (j *Job) confirmed() bool {
 	}
 	row.mu.Lock()
 	defer row.mu.Unlock()
-	// The source need not be asked about a removed job. An answer that shows a changed row removes
-	// the Job, and then extends validUntil all the same. So a valid answer counts only if the Job
-	// has not been removed.
+	// A removed Job is never current, so the source need not be asked. Suppose that the source
+	// answers that the row was edited. The replica removes this Job, but the callback below still
+	// extends validUntil. So validUntil alone would make the outdated Job look current.
 	if j.Host.Removed() || time.Now().Before(row.validUntil) {
 		return !j.Host.Removed()
 	}
