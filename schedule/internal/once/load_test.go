@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-co-op/gocron/v2"
+
 	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
@@ -198,17 +200,55 @@ func (d slowAnswer) Load(
 	return found, err
 }
 
+// loadDuringCommit makes the first replica load the checkpoint from second 7 to second 11 of the
+// run of minute 1. Loads must take 4 s, and the run 10 s.
+func (s *service) loadDuringCommit() {
+	// An idle load just before minute 1 delays the run by up to 4 s, so wait for the run to start.
+	for len(s.callsOf("bill")) == 0 && time.Now().Before(minute(1.1)) {
+		time.Sleep(100 * time.Millisecond)
+	}
+	time.Sleep(7 * time.Second)
+	s.must(s.replicas[0].Skip(s.Context(), "bill", minute(0))) // it only loads
+}
+
 func TestLoadThatACommitOvertakesBringsNoTickBack(t *testing.T) {
 	inBubble(t, func(s *service) {
 		s.define(s.added, "bill", every(1), takes(10*time.Second, nil))
 		s.startOn(s.client(), slowAnswer{s, 4 * time.Second})
-		// An idle load just before minute 1 delays the run by up to 4 s, so wait for the run to
-		// start. The load of Skip then lasts from second 7 to second 11 of that run.
-		for len(s.callsOf("bill")) == 0 && time.Now().Before(minute(1.1)) {
-			time.Sleep(100 * time.Millisecond)
-		}
-		time.Sleep(7 * time.Second)
-		s.must(s.replicas[0].Skip(s.Context(), "bill", minute(0))) // it only loads
+		s.loadDuringCommit()
 		s.wantOwed(s.replicas[0], 0, "")
+	})
+}
+
+// Right after the commit of minute 1, an operator gives up the tick of minute 2 with SQL. The load
+// reads that edit, so the replica does not try the tick.
+func TestLoadThatIsAheadOfACommitIsKept(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.slowBy = 4 * time.Second
+		s.define(s.added, "bill", every(1), takes(10*time.Second, nil))
+		s.hook = func(_ context.Context, _ string, advance func() error) error {
+			defer s.setCheckpoint(2, 3)
+			return advance()
+		}
+		s.start(1)
+		s.loadDuringCommit()
+		until(2.5)
+		if got := s.transactions.Load(); got != 1 {
+			s.Errorf("got %d transactions, want only that of minute 1", got)
+		}
+	})
+}
+
+// A tick is due at each time to which the idle load can be postponed.
+func TestJobThatIsAlmostAlwaysRunningGetsItsIdleLoad(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.define(s.added, "bill", gocron.DurationJob(5*time.Second), takes(4900*time.Millisecond, nil))
+		s.start(1)
+		until(1)
+		before := s.loads.Load()
+		until(11.5)
+		if s.loads.Load() == before {
+			s.Error("got no load in more than ten minutes")
+		}
 	})
 }
