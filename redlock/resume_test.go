@@ -1,8 +1,10 @@
 package redlock_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
@@ -102,5 +104,130 @@ func TestAHandleKeepsANodeThatHasMissedOneRenewal(t *testing.T) {
 		time.Sleep(2 * defaultTimeout)
 		b.cut(0)
 		f.wantHeld(f.handOn(l, b))
+	})
+}
+
+// snapshot returns a function that restarts the nodes with the data that they have now.
+func snapshot(nodes ...*fakenode.Node) (restore func()) {
+	var restarts []func()
+	for _, n := range nodes {
+		data := n.Snapshot()
+		restarts = append(restarts, func() { n.RestartFromSnapshot(data) })
+	}
+	return func() {
+		for _, restart := range restarts {
+			restart()
+		}
+	}
+}
+
+func TestAUsedHandleFromASnapshotGivesNoSecondHolder(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{1, 3} {
+		inBubble(t, nodes, func(f *fixture) {
+			a, b := f.warmUser(), f.warmUser()
+			handle := f.detach(f.mustLock(a, "k"))
+			restore := snapshot(f.nodes...)
+			first, err := a.Resume(f.Context(), handle)
+			f.wantErr(err)
+			synctest.Wait()
+			restore()
+			second, err := b.Resume(f.Context(), handle)
+			f.wantErr(err)
+			f.wantAtMostOneValid(first, second)
+		})
+	}
+}
+
+// The first resumer has a larger MaxTTL, which the restarted node has forgotten.
+func TestResumeWaitsForTheLargestMaxTTL(t *testing.T) {
+	t.Parallel()
+	for _, slow := range []int{0, 1} {
+		inBubble(t, 3, func(f *fixture) {
+			a, long := f.warmUser(), f.user(redlock.Config{TTL: time.Minute})
+			handle := f.detach(f.mustLock(a, "k"))
+			for _, n := range f.nodes {
+				owner, _ := n.Get("k")
+				n.Set("k", owner, time.Minute)
+			}
+			restore := snapshot(f.nodes[0])
+			long.cut(1)
+			first, err := long.Resume(f.Context(), handle)
+			f.wantErr(err)
+			long.cut(0, 2)
+			restore()
+			a.cut(1, 2)
+			_, _ = a.TryLock(f.Context(), "starts the quarantine")
+			time.Sleep(12 * time.Second)
+			f.nodes[1].SetHash("ql:node", f.withMaxTTL(f.nodes[1], time.Minute), 0)
+			b := f.user(redlock.Config{})
+			b.cut(2)
+			b.links[slow].Faults().DelayReplies(fakenode.Fixed(5 * time.Millisecond))
+			second, _ := b.Resume(f.Context(), handle, redlock.WithMaxWait(time.Second))
+			f.wantHeld(first)
+			f.wantAtMostOneValid(first, second)
+		})
+	}
+}
+
+// withMaxTTL returns the fields of a node's ql:node, as if a client with this MaxTTL had used it.
+func (*fixture) withMaxTTL(n *fakenode.Node, maxTTL time.Duration) map[string]string {
+	fields := n.Hash("ql:node")
+	fields["max"] = fmt.Sprint(maxTTL.Milliseconds())
+	return fields
+}
+
+func TestAHandleOutlastsARestart(t *testing.T) {
+	t.Parallel()
+	for _, ttl := range []time.Duration{redlock.DefaultTTL, 300 * time.Millisecond} {
+		inBubble(t, 3, func(f *fixture) {
+			u := f.warmUser()
+			l := f.mustLock(u, "k", redlock.WithTTL(ttl))
+			handle := f.detach(l)
+			time.Sleep(ttl / 2)
+			snapshot(f.nodes...)()
+			rival, began := f.lockInBackground(u, "k"), time.Now()
+			resumed, err := u.Resume(f.Context(), handle, redlock.WithTTL(ttl))
+			f.wantErr(err)
+			f.wantTook(began, redlock.DefaultTTL, redlock.DefaultTTL+time.Second)
+			if resumed.Token() != l.Token() {
+				f.Errorf("got the token %d, want %d", resumed.Token(), l.Token())
+			}
+			f.wantErr(resumed.Unlock(f.Context()))
+			<-rival
+		})
+	}
+}
+
+func TestTheWaitOfResumeEndsAndLeavesTheHandleUsable(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		a, b := f.warmUser(), f.warmUser()
+		handle := f.detach(f.mustLock(a, "k"))
+		snapshot(f.nodes[:2]...)()
+		began := time.Now()
+		_, err := a.Resume(f.Context(), handle, redlock.WithMaxWait(time.Second))
+		f.wantErr(err, redlock.ErrNoQuorum)
+		_, err = a.Resume(f.withTimeout(1500*time.Millisecond), handle)
+		f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+		time.AfterFunc(1500*time.Millisecond, func() { a.Close() })
+		_, err = a.Resume(f.Context(), handle)
+		f.wantErr(err, redlock.ErrClosed)
+		f.wantTook(began, 4*time.Second, 4100*time.Millisecond)
+		_, err = b.Resume(f.Context(), handle)
+		f.wantErr(err)
+	})
+}
+
+func TestResumeDoesNotWaitForNodesThatHaveLostTheKey(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		u := f.warmUser()
+		handle := f.detach(f.mustLock(u, "k"))
+		f.nodes[0].RestartEmpty()
+		began := time.Now()
+		_, err := u.Resume(f.Context(), handle)
+		f.wantErr(err, redlock.ErrLost)
+		f.wantTook(began, 0, 100*time.Millisecond)
 	})
 }

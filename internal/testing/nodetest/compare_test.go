@@ -83,7 +83,7 @@ func randomAction(rng *mrand.Rand, keys Keys) (what string, act func(*fixture) s
 		return send(Release(keys, token, ttl), script.ParseRelease)
 	case 13:
 		to := fmt.Sprintf("ql1:h/%d", rng.IntN(3))
-		return send(Swap(keys, token, to, ttl, week), script.ParseExtend)
+		return send(Swap(keys, token, to, ttl, week), script.ParseSwap)
 	case 14:
 		return send(Inspect(keys), script.ParseInspect)
 	case 15, 16:

@@ -117,7 +117,7 @@ func (f *fixture) release(token string, letter byte) script.Reply {
 
 func (f *fixture) swap(from, to string, ttl time.Duration, letter byte) script.Reply {
 	f.Helper()
-	return f.parsed(Swap(f.keys, from, to, ttl, week), script.ParseExtend, letter)
+	return f.parsed(Swap(f.keys, from, to, ttl, week), script.ParseSwap, letter)
 }
 
 func (f *fixture) inspect(letter byte) script.Reply {

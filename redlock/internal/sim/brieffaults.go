@@ -95,11 +95,8 @@ func (cl *cluster) briefFaults(r *rand.Rand) []briefFault {
 	})
 }
 
-// restartLater is a briefFault that ends with a restart, from an older snapshot if that is allowed.
+// restartLater is a briefFault that ends with a restart from an older snapshot.
 func (cl *cluster) restartLater(n *fakenode.Node) (what string, end func()) {
-	if cl.ReusesHandles {
-		return "the time before a restart", func() { cl.restart(n) }
-	}
 	snapshot := n.Snapshot()
 	return "the time that a restart will forget", func() {
 		cl.beforeLoss(n)

@@ -59,7 +59,12 @@ func (r rival) acquiresAfterAny(f fakenode.Fork, late []fakenode.Request) bool {
 
 // resumes reports whether the fork accepts the handle of an owner token.
 func (r rival) resumes(f fakenode.Fork, owner string) bool {
-	return succeeds(f, nodetest.Swap(r.keys, owner, rivalToken, r.ttl, unharmed))
+	identity := ""
+	if r.guarded {
+		identity = f.ReplicationID()
+	}
+	r.admit(f)
+	return succeeds(f, nodetest.SwapOn(identity, r.keys, owner, rivalToken, r.ttl, unharmed))
 }
 
 // counter returns the fork's fencing counter, or 0 if it has none.
