@@ -211,9 +211,9 @@ func TestARedisWithoutInfo(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 1, WithUser("user locks on >secret ~* &* +@all -config -info"))
 	c := f.newClient(redlock.Config{Addrs: f.URLs("redis", "locks:secret")})
-	f.unlock(f.mustTryLock(c, "k")) // without a quarantine
-	if n := c.Nodes(t.Context())[0]; !n.GuardOff {
-		t.Errorf("the restart guard is on: %+v", n)
+	got := f.wantRefused(c, "k", redlock.ErrNoQuorum).Error()
+	if !strings.Contains(got, "allow INFO") {
+		t.Errorf("got %q, want the advice to allow INFO", got)
 	}
 	denied, err := f.Nodes[0].Do(t.Context(), "ACL", "LOG")
 	f.must(err)

@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
@@ -63,28 +62,6 @@ func TestConnectionsMayBreakAtOnceUnderTheRaceDetector(t *testing.T) {
 		time.Sleep(time.Second)
 		f.wantErr(f.mustLock(u, "k").Unlock(f.Context()))
 	})
-}
-
-// The health check and the first lock start a handshake with the same node at the same time. A node
-// without INFO has no restart guard. The second handshake must not conclude that the node has lost
-// its guard.
-func TestFirstLockRacesWithHealthCheck(t *testing.T) {
-	t.Parallel()
-	for after := range 12 {
-		inBubble(t, 3, func(f *fixture) {
-			for _, n := range f.nodes {
-				n.Refuse("ERR unknown command 'info'", "info")
-				n.Faults().DelayRequests(fakenode.Fixed(time.Millisecond))
-			}
-			u := f.user(redlock.Config{})
-			for _, n := range f.nodes {
-				n.Flush()          // no guard record was ever stored
-				n.BreakListeners() // triggers the health check now
-			}
-			time.Sleep(time.Duration(after) * time.Millisecond / 2)
-			f.wantErr(f.tryLock(u, "report"))
-		})
-	}
 }
 
 // since returns the start time in a node's guard record, ql:node. It returns "" if the record does

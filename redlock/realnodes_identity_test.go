@@ -55,31 +55,11 @@ func replacing(pattern, with string) infoEdit {
 
 const replicationSection = `# Replication\r\n(.+\r\n)*`
 
-// infoForms are the ways in which INFO can lack a master_replid.
-var infoForms = map[string]struct {
-	edit           infoEdit
-	runID, refused bool
-	warning        string
-}{
-	"only a role": {edit: replacing(replicationSection, "# Replication\r\nrole:master\r\n"),
-		runID: true, warning: "uses run_id"},
-	"an empty master_replid": {edit: replacing(`master_replid:\w+`, "master_replid:"),
-		runID: true, warning: "uses run_id"},
-	"a master_replid of zeros": {
-		edit:  replacing(`master_replid:\w+`, "master_replid:"+strings.Repeat("0", 40)),
-		runID: true, warning: "uses run_id"},
-	"no section and no run_id": {edit: replacing(replicationSection+`|run_id:\w+\r\n`, ""),
-		warning: "neither master_replid nor run_id"},
-	"a run_id of zero": {edit: replacing(`master_replid:\w+|(run_id:)\w+`, "${1}0"),
-		warning: "neither master_replid nor run_id"},
-	"the section is refused": {refused: true, warning: "refuses INFO", edit: func(s string) string {
-		if strings.HasPrefix(s, "# Replication") {
-			return "ERR unknown section"
-		}
-		return replacing(replicationSection, "")(s)
-	}},
-	"INFO is refused": {refused: true, warning: "refuses INFO",
-		edit: func(string) string { return "ERR unknown command 'info'" }},
+// infoForms are the ways in which INFO can have a run_id, but lack a master_replid.
+var infoForms = map[string]infoEdit{
+	"only a role":              replacing(replicationSection, "# Replication\r\nrole:master\r\n"),
+	"an empty master_replid":   replacing(`master_replid:\w+`, "master_replid:"),
+	"a master_replid of zeros": replacing(`master_replid:\w+`, "master_replid:"+strings.Repeat("0", 40)),
 }
 
 // An editedFixture has one node whose INFO is edited. The node's address points to the current
@@ -147,33 +127,21 @@ func TestRealDataLossIsDetectedWithoutReplID(t *testing.T) {
 	t.Parallel()
 	var all overlapping
 	defer all.Wait()
-	for name, form := range infoForms {
+	const warning = "uses run_id"
+	for name, edit := range infoForms {
 		all.run(t, name, func(t *testing.T) {
-			f := onEditedNode(t, 1, form.edit)
+			f := onEditedNode(t, 1, edit)
 			f.ttl = expiringTTL
 			var log logBuffer
-			a, b := f.client(redlock.Config{Logger: log.logger()}), f.client(redlock.Config{})
+			a := f.client(redlock.Config{Logger: log.logger()})
 			f.admit(a)
-			f.lockWithin(20*time.Second, b, "warm up")
-			s := f.status(a)
-			if s.GuardOff != form.refused || len(s.Warnings) != 1 ||
-				!strings.Contains(s.Warnings[0], form.warning) {
-				t.Errorf("got %+v, want GuardOff %v and the warning %q", s, form.refused, form.warning)
-			}
-			if got := fmt.Sprint(f.do([]int{0}, "EXISTS", "ql:node")); (got == "0") != form.refused {
-				t.Errorf("EXISTS ql:node: got %s; it must exist only if INFO is answered", got)
+			if s := f.status(a); len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], warning) {
+				t.Errorf("got %+v, want the warning %q", s, warning)
 			}
 			held := f.lockWithoutRenewal(a)
-			if form.runID { // the run ID would reveal a restart; see the next test
-				f.do([]int{0}, "FLUSHALL")
-			} else {
-				f.must(f.servers[0].Restart(true))
-			}
-			if !form.refused {
-				b = f.client(redlock.Config{}) // a new client notices it too
-			}
-			f.wantAfter(held, b)
-			if got := strings.Count(log.String(), form.warning); got != 1 {
+			f.do([]int{0}, "FLUSHALL") // the run ID would reveal a restart; see the next test
+			f.wantAfter(held, f.client(redlock.Config{}))
+			if got := strings.Count(log.String(), warning); got != 1 {
 				t.Errorf("the warning was logged %d times, want once:\n%s", got, &log)
 			}
 		})
@@ -184,7 +152,7 @@ func TestRealTheRunIDShowsOlderData(t *testing.T) {
 	t.Parallel()
 	t.Run("a restart from a snapshot", func(t *testing.T) {
 		t.Parallel()
-		f := onEditedNode(t, 1, infoForms["a master_replid of zeros"].edit)
+		f := onEditedNode(t, 1, infoForms["a master_replid of zeros"])
 		f.ttl = expiringTTL
 		a := f.client(redlock.Config{})
 		f.admit(a)
@@ -195,7 +163,7 @@ func TestRealTheRunIDShowsOlderData(t *testing.T) {
 	})
 	t.Run("a failover to a lagging replica", func(t *testing.T) {
 		t.Parallel()
-		f := onEditedNode(t, 2, infoForms["only a role"].edit)
+		f := onEditedNode(t, 2, infoForms["only a role"])
 		f.ttl = expiringTTL
 		a := f.client(redlock.Config{})
 		f.admit(a)
@@ -212,7 +180,7 @@ func TestRealTheRunIDShowsOlderData(t *testing.T) {
 func TestRealAnIDOfZerosIsSharedWithEarlierReleases(t *testing.T) {
 	t.Parallel()
 	zeros := strings.Repeat("0", 40)
-	f := onEditedNode(t, 1, infoForms["a master_replid of zeros"].edit)
+	f := onEditedNode(t, 1, infoForms["a master_replid of zeros"])
 	f.ttl = expiringTTL
 	admitAsEarlierRelease := func() {
 		reply := fmt.Sprint(f.do([]int{0}, "EVAL", script.Admit.Text, "1", "ql:node", "1", "0", "",
@@ -231,22 +199,6 @@ func TestRealAnIDOfZerosIsSharedWithEarlierReleases(t *testing.T) {
 	admitAsEarlierRelease()
 	f.wantAfter(held, f.client(redlock.Config{}))
 	admitAsEarlierRelease()
-}
-
-func TestRealUserWithoutInfoGetsTheGuardOnceAllowed(t *testing.T) {
-	t.Parallel()
-	f := onRealNodes(t, 1, redisproc.WithACL(
-		"user locks on >secret ~k ~ql:node ~ql:h:* ~ql:free:* &* +@all -info"))
-	c := f.open(redlock.Config{Addrs: f.asUser()})
-	f.lockWithin(20*time.Second, c, "k")
-	if s := f.status(c); !s.GuardOff || s.Err != nil || len(s.Warnings) != 1 {
-		t.Errorf("got %+v, want a vote without a guard, and a warning", s)
-	}
-	f.do([]int{0}, "ACL", "SETUSER", "locks", "+info")
-	waitUntil(t, "the idle client writes ql:node", func() bool { return f.since(0) != "" })
-	if s := f.status(c); s.GuardOff || len(s.Warnings) > 0 {
-		t.Errorf("got %+v, want the full guard", s)
-	}
 }
 
 func TestRealASentinelIsNamedByEachField(t *testing.T) {
@@ -292,11 +244,26 @@ func TestRealAReplicaAtTheFirstContactVotesAfterItsPromotion(t *testing.T) {
 	waitUntil(t, "the idle client starts the quarantine", func() bool { return f.since(1) != "" })
 }
 
-func TestRealGarnetGetsAWarning(t *testing.T) {
+func TestRealAnUnsafeServerIsRefusedUnlessTheGuardIsOff(t *testing.T) {
 	t.Parallel()
-	f := onEditedNode(t, 1, replacing("# Server\r\n", "${0}garnet_version:1.0.50\r\n"))
-	warnings := f.status(f.client(redlock.Config{})).Warnings
-	if len(warnings) != 1 || !strings.Contains(warnings[0], "not atomic") {
-		t.Errorf("got %q, want one warning about its scripts", warnings)
+	for name, c := range map[string]struct {
+		edit  infoEdit
+		cause string
+	}{
+		"no section and no run_id": {replacing(replicationSection+`|run_id:\w+\r\n`, ""), "nor run_id"},
+		"a run_id of zero":         {replacing(`master_replid:\w+|(run_id:)\w+`, "${1}0"), "nor run_id"},
+		"an unknown section":       {func(string) string { return "ERR unknown section" }, "denies INFO"},
+		"no INFO":                  {func(string) string { return "ERR unknown command 'info'" }, "denies INFO"},
+		"Garnet":                   {replacing("# Server\r\n", "${0}garnet_version:1.0.50\r\n"), "it is Garnet"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := onEditedNode(t, 1, c.edit)
+			got := fmt.Sprint(f.status(f.client(redlock.Config{})).Err)
+			if !strings.Contains(got, c.cause) || !strings.Contains(got, "DisableRestartGuard") {
+				t.Errorf("got %s, want the cause %q and a remedy", got, c.cause)
+			}
+			f.lockWithoutRenewal(f.client(redlock.Config{DisableRestartGuard: true}))
+		})
 	}
 }

@@ -22,15 +22,12 @@ func TestAFailingNodeRenewsNothingOnAServerThatAnotherHasTaken(t *testing.T) {
 }
 
 // This proxy shows its run_id in the whole INFO, but no ID in the sections that a vote reads.
-func TestAServerWhoseVotesShowNoIDVotesBesideOtherNodes(t *testing.T) {
+func TestAServerWhoseVotesShowNoIDIsRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *fakenode.Node) {
-		c := newClients(t, service, server, fakenode.New("b:6379"))[0]
+		c := newClient(t, service, server)
 		c.route.hideReplicationID()
-		wantNil(t, c.admit())
-		wantNil(t, c.vote("k"))
-		if !c.logged("neither master_replid nor run_id") {
-			t.Errorf("got the warnings %q, want one about the missing IDs", c.log)
-		}
+		wantText(t, c.admit(), "neither master_replid nor run_id")
+		wantText(t, c.vote("k"), "neither master_replid nor run_id")
 	})
 }
 

@@ -86,6 +86,8 @@ func TestAClusterWithoutAReplicationIDDoesNotLowerItsCount(t *testing.T) {
 		stoppedPrimary(t, server)
 		c := newClient(t, service, server)
 		c.route.hideReplicationID()
+		hide := c.route.info
+		c.route.info = func(text string) string { return hide(text) + "run_id:abc\r\n" }
 		c.route.asCluster()
 		wantText(t, c.check(), mayBePromoted)
 	})
