@@ -161,10 +161,8 @@ func TestAnElectionSurvivesARollingDeploy(t *testing.T) {
 
 func TestAnElectionSurvivesAnUpgradeAndARollback(t *testing.T) {
 	long.Test(t)
-	const commit = "b3f5cf5a" // v0.11.0
 	binary := buildElector(t)
-	released := release.Build(t, commit,
-		"internal/electorreplica/main.go", "internal/electorreplica/move.go")
+	released := release.Build(t, "internal/electorreplica/main.go", "internal/electorreplica/move.go")
 	t.Parallel()
 	playElection(t, 3, []string{released}, func(e *election) {
 		e.deploy(0, binary)

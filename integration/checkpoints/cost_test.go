@@ -41,7 +41,7 @@ func testRoundTrips(f *fixture) {
 
 // BenchmarkTicks measures one replica with one node. In a backlog, one job owes all ticks. In a
 // burst, each tick has its own job, and eight run at a time. Each iteration runs bare transactions
-// with the job's INSERT, v0.5.0 and the current code in turn.
+// with the job's INSERT, the last release and the current code in turn.
 func BenchmarkTicks(b *testing.B) {
 	database := postgresServer(startProcess(b, postgres.New))
 	programs := []program{buildReleased(b), buildCurrent(b)}

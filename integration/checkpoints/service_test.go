@@ -24,8 +24,8 @@ func buildCurrent(t testing.TB) program {
 }
 
 func buildReleased(t testing.TB) program {
-	binary := release.BuildIn(t, "e8ea8293", "integration", "testdata/replica/main.go")
-	return program{"v0.5.0", binary}
+	binary := release.BuildIn(t, "integration", "testdata/replica/main.go")
+	return program{release.Version, binary}
 }
 
 // A service has replica processes, one node, and empty tables in PostgreSQL.

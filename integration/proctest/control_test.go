@@ -5,18 +5,16 @@ package proctest
 import (
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// Release 3c012aa knows neither pauses nor requests. It must leave the pause in place, and must not
-// run or report a paused tick, a rerun or a manual run that it finds in the history.
-func TestReleasedReplicaLeavesPauseAndRequestsAlone(t *testing.T) {
+// A released replica obeys the pauses that a new client has stored, and each request runs once.
+func TestReleasedReplicaSharesPausesAndRequests(t *testing.T) {
 	t.Parallel()
-	newer, older := build(t), version{"3c012aa", true, false}.build(t)
+	newer, older := build(t), buildReleased(t)
 	c := newCluster(t, 4*time.Second)
 	jobs := []string{"job-0", "job-3"} // one reports missed ticks, and one runs them late
 	first := c.start(newer, "new-1", "-jobs=4", "-mixed")
@@ -36,18 +34,18 @@ func TestReleasedReplicaLeavesPauseAndRequestsAlone(t *testing.T) {
 	}
 	c.awaitRuns(40) // about 15 s, in which the old replica scans the histories
 	c.shutDown(old)
+	for _, e := range c.eventsOf("began", "old") {
+		isRequested := func(r schedule.Tick) bool { return r.Job == e.Tick.Job && r.At.Equal(e.Tick.At) }
+		if slices.Contains(jobs, e.Tick.Job) && !slices.ContainsFunc(requested, isRequested) {
+			t.Errorf("the released replica ran %+v of a paused job", e.Tick)
+		}
+	}
 	for _, tick := range requested {
 		runs := slices.DeleteFunc(c.eventsOf("began", ""), func(e event) bool {
 			return e.Tick.Job != tick.Job || !e.Tick.At.Equal(tick.At)
 		})
-		if len(runs) != 1 || !strings.HasPrefix(runs[0].Replica, "new") {
-			t.Errorf("got the runs %+v, want one of %+v on a new replica", runs, tick)
-		}
-		at := tick.At.Format("2006-01-02T15:04:05.000Z") // as the release logs it
-		for line := range strings.Lines(old.Log()) {
-			if strings.Contains(line, tick.Job) && strings.Contains(line, at) {
-				t.Errorf("the old replica reported %+v: %s", tick, line)
-			}
+		if len(runs) != 1 {
+			t.Errorf("got the runs %+v, want one of %+v", runs, tick)
 		}
 	}
 	for _, job := range jobs {

@@ -32,7 +32,6 @@ func TestNewSchedulerRunsEachTickOnceInDeploysThatStopAllReplicas(t *testing.T) 
 	}
 }
 
-// A replica of v0.10.0 starts no tick that was due before its start, but can catch it up.
 func TestNewSchedulerRunsEachTickOnceInSuchDeploysBesideOldReplicas(t *testing.T) {
 	t.Parallel()
 	newer := buildProgram(t)

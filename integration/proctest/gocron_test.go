@@ -15,12 +15,6 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// The commits of two releases.
-const (
-	firstWithNewScheduler = "07c15d84" // v0.9.0
-	firstWithResults      = "bb831fa5" // v0.10.0
-)
-
 // programJobs are the jobs of testdata/gocron.
 var programJobs = []string{"crontab", "interval", "main.unnamed"}
 
@@ -40,10 +34,9 @@ func buildProgram(t *testing.T) programBuild {
 	return programBuild{"new", replicaproc.Build(t, "./testdata/gocron")}
 }
 
-// buildReleasedProgram builds the program with v0.10.0.
+// buildReleasedProgram builds the program with the last release.
 func buildReleasedProgram(t *testing.T) programBuild {
-	return programBuild{"old",
-		release.Build(t, firstWithResults, "testdata/gocron/main.go", "testdata/gocron/ticks.go")}
+	return programBuild{"old", release.Build(t, "testdata/gocron/main.go")}
 }
 
 func startProgram(t *testing.T, b programBuild, period time.Duration, flags ...string) *program {
@@ -187,24 +180,11 @@ func TestRepeatUnfinishedFinishesEachPeriodOfADeployAKillAndAnEmptyRestart(t *te
 	p.wantTrueReports(all)
 }
 
-// Under a limit, each replica of v0.9.0 counts an interval from its own start, and newer ones align
-// it. Each mix of versions lasts for a whole period, so the timers of both fire in it.
+// Each mix of versions lasts for a whole period, so the timers of both fire in it.
 func TestNewSchedulerRepeatsNoTickInARollingDeployAndItsRollback(t *testing.T) {
 	t.Parallel()
 	newer := buildProgram(t)
-	t.Run("v0.9.0", func(t *testing.T) {
-		t.Parallel()
-		binary := release.Build(t, firstWithNewScheduler, "testdata/gocron/main.go")
-		rollForwardAndBack(t, programBuild{"old", binary}, newer)
-	})
-	t.Run("v0.10.0", func(t *testing.T) {
-		t.Parallel()
-		rollForwardAndBack(t, buildReleasedProgram(t), newer)
-	})
-}
-
-// rollForwardAndBack replaces one replica in each period, without and with a limit.
-func rollForwardAndBack(t *testing.T, older, newer programBuild) {
+	older := buildReleasedProgram(t)
 	for _, limit := range []string{"limit=0", "limit=1"} {
 		t.Run(limit, func(t *testing.T) {
 			t.Parallel()

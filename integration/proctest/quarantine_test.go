@@ -16,10 +16,6 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/release"
 )
 
-// lastToIgnoreMinReplicas is the last release whose quarantine depends only on the Redis replicas
-// that it counts.
-const lastToIgnoreMinReplicas = "704119df"
-
 // Redis counts a connection that has sent SYNC as a Redis replica, and no client does. The large
 // lag makes that last for the whole test, and the quarantine too.
 func TestAReleasedClientKeepsTheQuarantineOfMinReplicas(t *testing.T) {
@@ -27,7 +23,7 @@ func TestAReleasedClientKeepsTheQuarantineOfMinReplicas(t *testing.T) {
 	const newTTL, oldTTL, extra = 10 * time.Second, 20 * time.Second, time.Hour + 3*time.Second
 	server := redisproc.ForTest(t, 1,
 		redisproc.WithConfig("min-replicas-to-write 1", "min-replicas-max-lag 3600"))[0]
-	holder := release.Build(t, lastToIgnoreMinReplicas, "testdata/holder/main.go")
+	holder := release.Build(t, "testdata/holder/main.go")
 	attachUncounted(t, server)
 
 	client := realclient.Connect(t, realclient.Config("", newTTL, server.Addr()))

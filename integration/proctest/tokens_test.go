@@ -9,11 +9,9 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/internal/testing/release"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -24,17 +22,8 @@ import (
 // what the nodes have stored.
 func TestReleasedClientsGetLargerTokensAfterCountersAreDeleted(t *testing.T) {
 	t.Parallel()
-	oldestAndNewest := []version{releases[0], releases[len(releases)-1]}
-	var all sync.WaitGroup // the subtests mostly wait
-	for _, old := range long.Size(releases, oldestAndNewest) {
-		all.Go(func() { t.Run(old.commit, func(t *testing.T) { takeTurns(t, old) }) })
-	}
-	all.Wait()
-}
-
-func takeTurns(t *testing.T, old version) {
 	nodes := redisproc.ForTest(t, 4, redisproc.WithClock())
-	s := &turns{T: t, holder: release.Build(t, old.commit, "testdata/holder/main.go")}
+	s := &turns{T: t, holder: release.Build(t, "testdata/holder/main.go")}
 	for _, n := range nodes {
 		s.check(n.StepClock(10 * time.Minute))
 	}

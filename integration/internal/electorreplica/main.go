@@ -1,6 +1,6 @@
 // Command electorreplica is one replica of a service on plain gocron and an Elector. Its arguments
 // are the nodes. SIGHUP makes it resign, and the end of its input stops it. It must also compile
-// with v0.11.0.
+// with the last release.
 //
 // gocron does not tell a task its tick. So each tick of a minute has its own crontab, and a task
 // knows its tick even if it starts late.

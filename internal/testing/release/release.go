@@ -1,5 +1,5 @@
-// Package release builds test programs with a released version of the library, so that tests can
-// run old replicas beside new ones.
+// Package release builds test programs with the last release of the library, so that tests can run
+// old replicas beside new ones.
 package release
 
 import (
@@ -14,20 +14,26 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/missing"
 )
 
+// Version and commit name the last release. A rolling deploy is promised only from there.
+const (
+	Version = "v0.17.0"
+	commit  = "e0c3bb46"
+)
+
 // building lets one build run at a time. With an empty cache, concurrent builds would each compile
 // the standard library and the dependencies.
 var building sync.Mutex
 
-// Build compiles Go files of a main package with the library and the go.mod of a commit, and
+// Build compiles Go files of a main package with the library and the go.mod of the release, and
 // returns the path of the binary. The binary is removed when the test ends. Build skips the test
-// unless it runs in a git clone that has the commit. With CI=true it fails the test instead.
-func Build(tb testing.TB, commit string, files ...string) (binary string) {
+// unless it runs in a git clone that has the release. With CI=true it fails the test instead.
+func Build(tb testing.TB, files ...string) (binary string) {
 	tb.Helper()
-	return BuildIn(tb, commit, ".", files...)
+	return BuildIn(tb, ".", files...)
 }
 
-// BuildIn is like Build, with the go.mod in the given directory of the commit.
-func BuildIn(tb testing.TB, commit, module string, files ...string) (binary string) {
+// BuildIn is like Build, with the go.mod in the given directory of the release.
+func BuildIn(tb testing.TB, module string, files ...string) (binary string) {
 	tb.Helper()
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
 		missing.Skip(tb, fmt.Sprintf("needs git and a clone that has commit %s: %v", commit, err))

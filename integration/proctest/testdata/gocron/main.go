@@ -1,6 +1,6 @@
 // Command gocron is like ../replica, but a gocron program on Locker.NewScheduler. It has a named
 // crontab, a named interval and an unnamed interval, all with the same period. SIGHUP reloads all
-// jobs. SIGTERM or the end of its input stops it. This file must also compile with v0.9.0.
+// jobs. SIGTERM or the end of its input stops it. It must also compile with the last release.
 package main
 
 import (
@@ -29,29 +29,16 @@ var (
 	takes  = flag.Duration("takes", 0, "duration of each run")
 	ttl    = flag.Duration("ttl", 0, "TTL of the client's locks")
 	limit  = flag.Uint("limit", 0, "limit of concurrent jobs, with LimitModeWait; 0: none")
+	repeat = flag.Bool("repeat", false, "all jobs have RepeatUnfinished")
 
 	ownContext = flag.Bool("own-context", false, "the tasks obey the program's context")
 )
 
-// jobOptions returns the options of all jobs. ticks.go replaces it.
-var jobOptions = func() []gocron.JobOption { return nil }
-
-// lockerOptions are further options of the Locker. ticks.go sets them.
-var lockerOptions []schedule.LockerOption
-
 // beforeStart is called before the scheduler starts. cutover.go replaces it.
 var beforeStart = func(*redlock.Client) {}
 
-// tickOf returns the tick of a run. ticks.go replaces it. In v0.9.0 a task does not learn its tick,
-// which is the period that contains the last time at which this replica's timer was due.
-var tickOf = func(_ context.Context, job string) schedule.Tick {
-	first := firstDue()[job]
-	due := first.Add(time.Since(first).Truncate(*period))
-	return schedule.Tick{Job: job, At: due.Truncate(*period)}
-}
-
-// firstDue returns one of the first scheduled times of each job.
-var firstDue func() map[string]time.Time
+// started has the tick of each job's newest run.
+var started sync.Map
 
 func main() {
 	flag.Parse()
@@ -63,10 +50,8 @@ func main() {
 	signal.Notify(reloads, syscall.SIGHUP)
 	s := newScheduler(client)
 	load(ctx, s)
-	firstDue = sync.OnceValue(func() map[string]time.Time { return previousRuns(s) })
 	beforeStart(client)
 	s.Start()
-	firstDue()
 	write(event{Kind: "ready"})
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
@@ -90,10 +75,14 @@ func newScheduler(client *redlock.Client) gocron.Scheduler {
 		write(event{Kind: "reported", Tick: e.Tick, Earlier: e.Earlier,
 			Lost: errors.Is(e.Err, schedule.ErrTickLost)})
 	})
-	locker, err := schedule.NewLocker(client, append(lockerOptions, report)...)
+	observer := schedule.WithLockerObserver(&schedule.Observer{
+		Started: func(e schedule.TickEvent) { started.Store(e.Tick.Job, e.Tick) }})
+	locker, err := schedule.NewLocker(client, observer, report)
 	check(err)
-	options := []gocron.SchedulerOption{gocron.WithLocation(time.UTC),
-		gocron.WithGlobalJobOptions(jobOptions()...)}
+	options := []gocron.SchedulerOption{gocron.WithLocation(time.UTC)}
+	if *repeat {
+		options = append(options, gocron.WithGlobalJobOptions(schedule.RepeatUnfinished(true)))
+	}
 	if *limit > 0 {
 		options = append(options, gocron.WithLimitConcurrentJobs(*limit, gocron.LimitModeWait))
 	}
@@ -132,15 +121,17 @@ func load(ctx context.Context, s gocron.Scheduler) {
 	check(err)
 }
 
-// previousRuns returns for each job the time one period before its next run.
-func previousRuns(s gocron.Scheduler) map[string]time.Time {
-	times := make(map[string]time.Time)
-	for _, job := range s.Jobs() {
-		next, err := job.NextRun()
-		check(err)
-		times[job.Name()] = next.Add(-*period)
+// tickOf returns the tick of a run.
+func tickOf(ctx context.Context, job string) schedule.Tick {
+	if *ownContext { // it has no tick
+		tick, _ := started.Load(job)
+		return tick.(schedule.Tick)
 	}
-	return times
+	tick, _ := schedule.TickFromContext(ctx)
+	if tick.Job != job {
+		log.Fatalf("the task of %s got the tick %+v", job, tick)
+	}
+	return tick
 }
 
 func unnamed(ctx context.Context) error { return run(ctx, "main.unnamed") }

@@ -1,6 +1,6 @@
 // Command replica runs some jobs, and writes a JSON line when it is ready and when a run starts or
-// ends. It shuts down when its standard input is closed. This file must also compile with each
-// released version of the library.
+// ends. It shuts down when its standard input is closed. It must also compile with the last
+// release of the library.
 package main
 
 import (
@@ -14,6 +14,7 @@ import (
 	"os"
 	"strings"
 	"time"
+	_ "time/tzdata"
 
 	"github.com/go-co-op/gocron/v2"
 
@@ -26,15 +27,11 @@ var (
 	crontab = flag.String("crontab", "* * * * * *", "crontab with seconds; # is 3 x the job's number")
 	jobs    = flag.Int("jobs", 1, "number of jobs")
 	takes   = flag.Duration("takes", 0, "duration of each run")
-	fail    = flag.Bool("fail", false, "each run returns an error")
 	ttl     = flag.Duration("ttl", 0, "TTL of the client's locks")
+	rows    = flag.Int("rows", 0, "number of rows, each with a zone and a spread")
+	mixed   = flag.Bool("mixed", false, "jobs 0 to 3 have no option, catch-up, attempts, and both")
+	plain   = flag.Bool("plain", false, "jobs have no options, and each report is an event too")
 )
-
-// options returns the options of job i. options.go replaces it.
-var options = func(i int) []schedule.JobOption { return nil }
-
-// schedulerOptions returns the options of the scheduler. rows.go replaces it.
-var schedulerOptions = func() []schedule.Option { return nil }
 
 func main() {
 	flag.Parse()
@@ -57,6 +54,53 @@ func main() {
 	check(client.Close())
 }
 
+// options returns the options of job i.
+func options(i int) []schedule.JobOption {
+	catchUp, attempts := schedule.WithCatchUp(100, time.Hour), schedule.WithAttempts(3)
+	switch {
+	case *plain:
+		return nil
+	case *mixed:
+		return [][]schedule.JobOption{nil, {catchUp}, {attempts}, {catchUp, attempts}}[i%4]
+	}
+	return []schedule.JobOption{attempts}
+}
+
+func schedulerOptions() []schedule.Option {
+	switch {
+	case *plain:
+		return []schedule.Option{
+			schedule.WithObserver(&schedule.Observer{Missed: onMissed, Skipped: onSkipped})}
+	case *rows > 0:
+		return []schedule.Option{schedule.WithSource(readRows, 20*time.Second)}
+	}
+	return nil
+}
+
+func readRows(context.Context, ...string) (all []schedule.Job, err error) {
+	zone, err := time.LoadLocation("America/New_York")
+	for i := range *rows {
+		all = append(all, schedule.Job{Name: fmt.Sprint("row-", i), Run: run,
+			When: gocron.CronJob("*/5 * * * * *", true),
+			Options: []schedule.JobOption{schedule.WithZone(zone), schedule.WithSpread(5 * time.Second),
+				schedule.WithCatchUp(10, time.Hour)}})
+	}
+	return all, err
+}
+
+// onMissed writes one event for each tick of a report.
+func onMissed(e schedule.TickEvent) {
+	for range 1 + e.Earlier {
+		write("reported", e.Tick, time.Now())
+	}
+}
+
+func onSkipped(e schedule.TickEvent) {
+	if errors.Is(e.Err, schedule.ErrTickOverlap) {
+		write("skipped", e.Tick, time.Now())
+	}
+}
+
 // run works in small steps. Its "ended" event has the last time at which the context was known to
 // be valid.
 func run(ctx context.Context, tick schedule.Tick) error {
@@ -68,9 +112,6 @@ func run(ctx context.Context, tick schedule.Tick) error {
 		time.Sleep(20 * time.Millisecond)
 	}
 	write("ended", tick, worked)
-	if *fail {
-		return errors.New("no route")
-	}
 	return context.Cause(ctx)
 }
 
