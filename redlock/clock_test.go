@@ -360,6 +360,13 @@ func TestSuspendedMachine(t *testing.T) {
 						left < want-10*time.Millisecond {
 						f.Errorf("%v remaining, want about %v: the suspension was deducted twice", left, want)
 					}
+					// Unless its wall clock shows the suspension, A must allow for a jump of the nodes.
+					if !wallCatchesUp {
+						if n := f.countNotVoting(b); n != 0 {
+							f.Errorf("%d nodes do not vote for another process, want 0", n)
+						}
+						time.Sleep(redlock.DefaultTTL)
+					}
 					// The suspension has not quarantined any node.
 					for i, p := range []*process{a, b, f.process(redlock.Config{})} {
 						if n := f.countNotVoting(p); n != 0 {
@@ -421,6 +428,10 @@ func TestSuspendedMachine(t *testing.T) {
 			synctest.Wait() // node 0 shows the step, so the client asks the others for their time
 			a.heal(1, 2, 3, 4)
 			time.Sleep(time.Second)
+			if n := f.countNotVoting(f.process(redlock.Config{})); n != 0 {
+				f.Errorf("%d nodes do not vote for a new process, want 0", n)
+			}
+			time.Sleep(redlock.DefaultTTL) // A allows for a jump of the nodes
 			began := time.Now()
 			if n := f.countNotVoting(a); n != 0 {
 				f.Errorf("%d nodes do not vote, want 0:\n%s", n, a.log)
