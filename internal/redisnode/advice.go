@@ -15,6 +15,9 @@ const (
 	adviceProxy       = "If it is twemproxy, which is not supported, connect to Redis itself"
 	adviceVariable    = "the user or password looks like an unexpanded variable; pass its value"
 
+	// One setting of the client applies to the sentinels and to their servers.
+	adviceGroupTLS = "The sentinels and their servers must both use TLS, or neither"
+
 	adviceSentinelPort = "a sentinel usually listens on port 26379"
 )
 
@@ -51,6 +54,9 @@ func (n *RedisNode) explain(err error) error {
 		}
 	}
 	if errors.As(err, new(*schemeError)) {
+		if n.group != nil && n.group.primary.wasNamed() && !IsSentinelFailure(err) {
+			return Mark(fmt.Errorf("%w. %s", withoutSchemeAdvice(err), adviceGroupTLS), errAdvised)
+		}
 		return err
 	}
 	silent := isSilent(err)
@@ -63,6 +69,9 @@ func (n *RedisNode) explain(err error) error {
 		return err
 	}
 	advice := n.schemeAdvice()
+	if n.isUsers() && !n.HasPlainAddress() { // its error does not show which of the two has failed
+		advice += ". " + adviceGroupTLS
+	}
 	switch {
 	case silent:
 		err = AsTimeout(err)
@@ -76,8 +85,8 @@ func (n *RedisNode) explain(err error) error {
 }
 
 // withTLSAdvice adds advice on TLS to explained if the group's primary has never answered, and
-// fails as it would with the wrong scheme. The sentinels and their servers can differ in whether
-// they use TLS.
+// fails as it would with the wrong scheme. The sentinels have accepted that scheme, so another one
+// would break them.
 func (n *RedisNode) withTLSAdvice(explained, cause error) error {
 	isPlain := n.client.Options().TLSConfig == nil
 	isSchemeError := errors.As(errors.Join(cause, n.group.primary.lastDialErr()), new(*schemeError))
@@ -85,7 +94,7 @@ func (n *RedisNode) withTLSAdvice(explained, cause error) error {
 	if n.reached.Load() || !suggestsScheme {
 		return explained
 	}
-	return fmt.Errorf("%w. %s", explained, n.schemeAdvice())
+	return fmt.Errorf("%w. %s", explained, adviceGroupTLS)
 }
 
 func isSilent(err error) bool { return isTimeout(err) || errors.Is(err, ErrNoAnswer) }

@@ -65,10 +65,10 @@ func TestOnlyAPrimaryThatHasNeverAnsweredGetsAdviceOnTLS(t *testing.T) {
 		err, dialErr error
 		advice       string // "": none
 	}{
-		{"redis", io.EOF, nil, adviceTLS},
-		{"rediss", silentHandshake, nil, adviceNoTLS},
-		{"rediss", ErrTimeout, silentHandshake, adviceNoTLS}, // during the next dial
-		{"rediss", handshakeError(io.EOF), nil, adviceNoTLS},
+		{"redis", io.EOF, nil, adviceGroupTLS},
+		{"rediss", silentHandshake, nil, adviceGroupTLS},
+		{"rediss", ErrTimeout, silentHandshake, adviceGroupTLS}, // during the next dial
+		{"rediss", handshakeError(io.EOF), nil, adviceGroupTLS},
 		{"rediss", io.EOF, nil, ""}, // after the handshake
 		{"rediss", ErrTimeout, syscall.ECONNREFUSED, ""},
 	} {
@@ -108,5 +108,19 @@ func TestSilentSentinelsWithoutAPortGetTheUsualOne(t *testing.T) {
 		if strings.Count(got.Error(), "26379") != want || !errors.Is(got, ErrTimeout) {
 			t.Errorf("%s: got %v, want a timeout that names 26379 %d times", addr, got, want)
 		}
+	}
+}
+
+func TestAPrimaryThatAnswersWithTLSIsNotBlamedOnTheScheme(t *testing.T) {
+	t.Parallel()
+	node, err := Dial("redis://127.0.0.1:1?master_name=m", time.Second) // it does not connect
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Close()
+	node.group.primary.named("127.0.0.2:6379")
+	alert := &schemeError{symptom: "answered with TLS", advice: adviceTLS, kind: ErrWrongScheme}
+	if got, want := node.Explain(alert).Error(), "answered with TLS. "+adviceGroupTLS; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

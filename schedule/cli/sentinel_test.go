@@ -259,7 +259,8 @@ func TestAPrimaryThatHasAlwaysHungUpMayNeedTLS(t *testing.T) {
 	}()
 	host, port, _ := net.SplitHostPort(primary.Addr().String())
 	realclient.Do(t, s.sentinels[0], "SENTINEL", "MONITOR", "main", host, port, 1)
-	s.await([]string{s.addr("main")}, "nodes", exitNoQuorum, primary.Addr().String(), "rediss://")
+	s.await([]string{s.addr("main")}, "nodes", exitNoQuorum, primary.Addr().String(),
+		"must both use TLS, or neither")
 }
 
 // A machine that loses power takes its sentinel with it, and closes no connection.
