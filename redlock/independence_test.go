@@ -92,7 +92,7 @@ func TestIndependenceEvictionWarnsOnce(t *testing.T) {
 				}
 			}
 		}
-		if n := strings.Count(a.log.String(), "may evict locks"); n != 1 {
+		if n := strings.Count(a.log.String(), "may evict any key"); n != 1 {
 			f.Errorf("warned %d times, want once:\n%s", n, a.log)
 		}
 	})

@@ -39,7 +39,7 @@ const readOnly = "-READONLY You can't write against a read only replica.\r\n"
 
 var badStates = map[string]serverState{
 	"replica": {"evalsha": readOnly,
-		"info": bulk("run_id:1\r\nrole:slave\r\nmaster_replid:1\r\n")},
+		"info": bulk("run_id:1\r\nrole:slave\r\nmaster_replid:1\r\nmaxmemory_policy:noeviction\r\n")},
 	"read-only primary":   {"evalsha": readOnly},
 	"moved to itself":     {"evalsha": "-MOVED 0 127.0.0.1:1\r\n"},
 	"loading":             {"*": "-LOADING the dataset\r\n"},

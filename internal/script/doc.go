@@ -25,6 +25,9 @@
 //	gone                    marks.lua       how far records were evicted
 //	mark, by, asked, prior  confirm.lua     the last tick of a leader
 //
+// A script that uses a lock's key has a second text, for servers that may evict keys. It starts
+// with spare.lua, which describes the spares in ql:node.
+//
 // Scripts are sent with EVALSHA, and with EVAL if a node answers NOSCRIPT. They have no `#!lua`
 // line, because a server at maxmemory refuses such scripts even if they only delete a key.
 //

@@ -46,7 +46,9 @@ func newMessage(l *Link, batch *redisnode.Batch) *message {
 		if batch.Calls[i].Guarded {
 			identity = batch.Identity
 		}
-		m.calls = append(m.calls, newCall(batch.Calls[i].Command, identity))
+		c := newCall(batch.Calls[i].Command, identity)
+		c.spares, _ = batch.Spares.(string)
+		m.calls = append(m.calls, c)
 	}
 	return m
 }

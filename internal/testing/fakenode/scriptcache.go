@@ -21,10 +21,14 @@ type scriptCache map[string]bool
 
 // load stores the script of a call that has its text, and reports whether the call can run.
 func (s scriptCache) load(c call) bool {
-	if s != nil && c.hasText {
-		s[c.script.SHA] = true
+	if s == nil {
+		return true
 	}
-	return s == nil || s[c.script.SHA]
+	sent, _, _ := c.sent()
+	if c.hasText {
+		s[sent.SHA] = true
+	}
+	return s[sent.SHA]
 }
 
 // resendWithText repeats the calls that got NOSCRIPT. If that round trip fails, the batch keeps the

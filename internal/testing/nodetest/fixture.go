@@ -25,6 +25,7 @@ type fixture struct {
 	Subject
 	keys         Keys
 	began        time.Time        // no key of the test is older
+	spares       bool             // the scripts run as on a server that may evict keys
 	waitingSince map[string]int64 // when each channel joined the wait queue
 }
 
@@ -36,7 +37,8 @@ func newFixture(t *testing.T, s Subject) *fixture {
 // named returns a fixture for another name with the same prefix.
 func (f *fixture) named(name string) *fixture {
 	prefix := strings.TrimSuffix(f.keys.Node, "ql:node")
-	return &fixture{T: f.T, Subject: f.Subject, keys: KeysOf(prefix, name), began: f.began}
+	return &fixture{T: f.T, Subject: f.Subject, keys: KeysOf(prefix, name), began: f.began,
+		spares: f.spares}
 }
 
 // exec sends commands as one batch.
@@ -54,6 +56,9 @@ func (f *fixture) execBatch(batch *redisnode.Batch) {
 	f.Helper()
 	ctx, cancel := context.WithTimeout(f.Context(), timeout)
 	defer cancel()
+	if f.spares {
+		batch.Spares = f.keys.Node
+	}
 	if err := f.Node.Exec(ctx, batch); err != nil {
 		f.Fatalf("Exec: %v", err)
 	}

@@ -13,6 +13,8 @@ func TestFullFakeNode(t *testing.T) {
 	t.Parallel()
 	node := fakenode.New("fake")
 	checkFull(t, Subject{Node: node, Data: node}, func() { node.SetFull(true) })
+	node.SetFull(false)
+	checkFullWithSpares(t, Subject{Node: node, Data: node}, func() { node.SetFull(true) })
 }
 
 func TestFullRedis(t *testing.T) {
@@ -20,11 +22,33 @@ func TestFullRedis(t *testing.T) {
 	redisproc.Require(t)
 	server := redisproc.ForTest(t, 1)[0]
 	subject, _ := overRedis(t, server.Addr())
-	checkFull(t, subject, func() {
-		if _, err := server.Do(t.Context(), "CONFIG", "SET", "maxmemory", "1"); err != nil {
+	limit := func(bytes string) {
+		if _, err := server.Do(t.Context(), "CONFIG", "SET", "maxmemory", bytes); err != nil {
 			t.Fatal(err)
 		}
-	})
+	}
+	checkFull(t, subject, func() { limit("1") })
+	limit("0")
+	checkFullWithSpares(t, subject, func() { limit("1") })
+}
+
+// checkFullWithSpares checks that a cache with nothing left to evict still extends and releases an
+// evicted lock, and sweeps.
+func checkFullWithSpares(t *testing.T, s Subject, fill func()) {
+	t.Helper()
+	f := newFixture(t, s)
+	f.spares = true
+	f.Data.SetHash(f.keys.Node, map[string]string{"spare:crashed": "1000 ql1:other/1"}, 0)
+	f.acquire(f.request("ql1:me/1"), script.Done)
+	f.evict(f.keys.Lock)
+
+	fill()
+	f.wantError(f.named("free").request("ql1:me/1").Command(), "OOM")
+	f.extend("ql1:me/1", time.Hour, 0, script.Done)
+	f.release("ql1:me/1", script.Done)
+	f.inspect(script.NoKey)
+	f.text(Command(script.Sweep, f.keys.Node))
+	f.wantNoField("spare:crashed")
 }
 
 // checkFull checks that a node at maxmemory extends and releases locks, deletes idle counters, and

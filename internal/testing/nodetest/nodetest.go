@@ -69,6 +69,7 @@ func Run(t *testing.T, open func(t *testing.T) Subject) {
 		{"roster", rosterCases},
 		{"late", lateCases},
 		{"marks", markCases},
+		{"spares", spareCases},
 		{"control", controlCases},
 		{"names", nameCases},
 		{"batch", batchCases},

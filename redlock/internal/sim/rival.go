@@ -19,11 +19,24 @@ type rival struct {
 	keys    nodetest.Keys
 	ttl     time.Duration
 	guarded bool
+	evicts  bool // the nodes may evict keys
 }
 
-// fork copies what a server knows about the name.
-func (r rival) fork(n *fakenode.Node) fakenode.Fork {
-	return n.Fork(r.keys.Lock, r.keys.Hash, r.keys.Node)
+// fork copies what a server knows about the name. A running server that may evict keys does so at
+// the worst moment, which is now. The fork then has a key only if a script sets it again from its
+// spare.
+func (r rival) fork(s source) fakenode.Fork {
+	if !r.evicts || s.ended {
+		return s.server.Fork(r.keys.Lock, r.keys.Hash, r.keys.Node)
+	}
+	f := s.server.Fork(r.keys.Node)
+	succeeds(f, nodetest.Extend(r.keys, rivalToken, r.ttl, 0))
+	// The checks imitate a late release by changing the key, which must then have no spare.
+	if node := f.Hash(r.keys.Node); node != nil {
+		delete(node, "spare:"+r.keys.Lock)
+		f.SetHash(r.keys.Node, node, 0)
+	}
+	return f
 }
 
 // admit shows a new dataset to the restart guard, which usually starts a quarantine.

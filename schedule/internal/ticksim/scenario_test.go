@@ -150,9 +150,6 @@ func (sc *scenario) jobs() []jobConfig {
 	}
 	odd := settings{attempts: 1, history: 20}
 	even := settings{attempts: 3, catchUp: catchUpLast, history: 20}
-	if sc.evicts != "" {
-		even.attempts = 1 // an evicted result would allow another attempt
-	}
 	if sc.seed%2 == 1 {
 		odd, even = even, odd
 	}

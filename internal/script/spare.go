@@ -1,0 +1,28 @@
+package script
+
+import _ "embed"
+
+//go:embed spare.lua
+var spareText string
+
+// noSparesText replaces spare.lua on a server that evicts nothing.
+const noSparesText = "local spares = false\n"
+
+//go:embed sweep.lua
+var sweepText string
+
+// Sweep deletes the spares that have expired.
+var Sweep = newScript("sweep", sweepText, 1)
+
+// usesSpares gives a script that reads the variable spares its two texts. With one text, each call
+// would have to ask the node whether it keeps spares, and a server with noeviction would pay for
+// them.
+func usesSpares(s *Script) *Script {
+	s.WithSpares = newScript(s.Name, spareText+s.Text, s.Keys)
+	plain := newScript(s.Name, noSparesText+s.Text, s.Keys)
+	s.Text, s.SHA, s.Arg = plain.Text, plain.SHA, plain.Arg
+	if s.Many != nil {
+		usesSpares(&s.Many.Script)
+	}
+	return s
+}

@@ -1,0 +1,14 @@
+package command
+
+import (
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+// NodeKey returns the key ql:node as an argument for go-redis, converted once.
+func (b *Builder) NodeKey() any { return b.nodeKey }
+
+// Sweep returns the command that deletes a page of a node's expired spares.
+func (b *Builder) Sweep() *redisnode.Command {
+	return newCommand(script.Sweep, b.nodeKey.(string), b.nodeKey)
+}
