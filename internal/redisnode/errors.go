@@ -62,7 +62,7 @@ func replyCode(err error) string {
 func HasCode(err error, codes ...string) bool { return slices.Contains(codes, replyCode(err)) }
 
 // IsUnsupported reports whether a node's error can mean that a command, or a section of INFO, is
-// unknown or not allowed there. Temporary failures have the code ERR too; see IsDenial.
+// unknown or not allowed there. Temporary failures have the code ERR too; see DeniesInfo.
 func IsUnsupported(err error) bool {
 	text := err.Error()
 	return strings.HasPrefix(text, "NOPERM") || strings.HasPrefix(text, "ERR") ||
@@ -73,10 +73,19 @@ func IsUnsupported(err error) bool {
 var denialText = regexp.MustCompile(
 	`(?i)unknown (\w+ )?(command|subcommand|section)|unsupported|not (supported|allowed)|disabled`)
 
-// IsDenial reports whether a node's error says in so many words that a command is unknown or not
-// allowed. That command can be a part of the login, unless another in the pipeline has succeeded.
-func IsDenial(err error) bool {
-	return err != nil && (ErrorCode(err.Error()) == "NOPERM" || denialText.MatchString(err.Error()))
+// namesInfo and namesOther match a reply that says what it is about.
+var (
+	namesInfo  = regexp.MustCompile(`(?i)\binfo\b`)
+	namesOther = regexp.MustCompile("['`]|script|SELECT")
+)
+
+// DeniesInfo reports whether the error reply to INFO says that this command is unknown or not
+// allowed. go-redis gives INFO the error of a failed login too, which is about another command.
+func DeniesInfo(reply error) bool {
+	text := reply.Error()
+	isDenial := ErrorCode(text) == "NOPERM" || denialText.MatchString(text)
+	isAboutInfo := namesInfo.MatchString(text) || !namesOther.MatchString(text)
+	return IsUnsupported(reply) && isDenial && isAboutInfo
 }
 
 // ErrRefusesAll marks an error reply from Describe that is about the connection and not about INFO,

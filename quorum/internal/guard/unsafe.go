@@ -30,7 +30,7 @@ var (
 
 // infoRefusal returns the refusal of a node that has answered INFO with an error.
 func infoRefusal(reply error) error {
-	if redisnode.IsDenial(reply) {
+	if redisnode.DeniesInfo(reply) {
 		return errNoInfo.WithReply(reply)
 	}
 	return fmt.Errorf("not usable: INFO: %w", reply)
