@@ -31,7 +31,6 @@ type electionEvent struct {
 // An election is a fixture with processes of internal/electorreplica.
 type election struct {
 	*fixture
-	takeover bool
 	operator *redlock.Client
 	group    *replicaproc.TestGroup[electionEvent]
 	replicas map[string]*electionReplica
@@ -45,26 +44,20 @@ type electionReplica struct {
 	proxies Proxies
 }
 
-// playElection plays a scene with and without WithTakeover, and judges its ticks. The scene begins
-// just after a tick, with three replicas of the command.
+// playElection plays a scene, and judges its ticks. The scene begins just after a tick, with three
+// replicas of the command.
 func playElection(t *testing.T, nodes int, command []string, scene func(*election)) {
-	for name, takeover := range map[string]bool{"plain": false, "takeover": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			e := &election{fixture: newFixture(t, nodes), takeover: takeover,
-				replicas: make(map[string]*electionReplica)}
-			e.operator = e.admittedClient(redlock.Config{Prefix: electionPrefix, TTL: electionLease})
-			e.group = replicaproc.ForTest[electionEvent](t, e.record)
-			for range 3 {
-				e.startReplica(command)
-			}
-			e.since = e.awaitTickAfter(0)
-			scene(e)
-			last := e.awaitTickAfter(electionPeriod)
-			e.group.Finish()
-			e.judge(ticktest.Every(electionPeriod, e.since, last))
-		})
+	e := &election{fixture: newFixture(t, nodes), replicas: make(map[string]*electionReplica)}
+	e.operator = e.admittedClient(redlock.Config{Prefix: electionPrefix, TTL: electionLease})
+	e.group = replicaproc.ForTest[electionEvent](t, e.record)
+	for range 3 {
+		e.startReplica(command)
 	}
+	e.since = e.awaitTickAfter(0)
+	scene(e)
+	last := e.awaitTickAfter(electionPeriod)
+	e.group.Finish()
+	e.judge(ticktest.Every(electionPeriod, e.since, last))
 }
 
 // startReplica starts a replica, and waits until it is ready and a leader has been elected.
@@ -74,7 +67,7 @@ func (e *election) startReplica(command []string) {
 	e.must(err)
 	name := fmt.Sprint("web-", len(e.replicas)+1)
 	flags := []string{"-name", name, "-prefix", electionPrefix, "-period", electionPeriod.String(),
-		"-guard", electionGuard.String(), fmt.Sprint("-takeover=", e.takeover)}
+		"-guard", electionGuard.String()}
 	args := slices.Concat(command[1:], flags, proxies.Addrs())
 	process, err := e.group.Start(name, exec.Command(command[0], args...))
 	e.must(err)

@@ -66,11 +66,9 @@ func (e *election) judge(due []time.Time) {
 func (e *election) reasonToMiss(tick time.Time) string {
 	for _, g := range e.gaps {
 		switch {
-		case e.takeover && e.endedEarlierCall("refused", g.successor, tick):
+		case e.endedEarlierCall("refused", g.successor, tick):
 			return "the call may have been for an older tick, behind one that waited in vain"
 		case !g.contains(tick):
-		case !e.takeover:
-			return "it was due between two leaders"
 		case !tick.After(g.unprovenUntil):
 			return "the nodes cannot prove that it has not run"
 		case !e.wasAskedOnTime(g.successor, tick):

@@ -70,30 +70,22 @@ func TestAnElectorRepeatsNoTickOfAFastClock(t *testing.T) {
 	const ahead, guard = 15 * time.Second, 3 * time.Second // timers are late on a busy machine
 	// This time is for adding the jobs, because gocron refuses a start in the past.
 	const lead = 10 * time.Second
-	for name, opts := range map[string][]schedule.ElectorOption{
-		"plain":    {schedule.WithGuard(guard)},
-		"takeover": {schedule.WithGuard(guard), schedule.WithTakeover(30 * time.Second)},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			f := newFixture(t, 3)
-			f.admittedClient(redlock.Config{TTL: redlock.DefaultTTL})
-			fast := f.newCandidate(ahead, opts...)
-			f.waitFor(30*time.Second, "the fast replica leads", fast.leads)
-			right := f.newCandidate(0, opts...)
+	f := newFixture(t, 3)
+	f.admittedClient(redlock.Config{TTL: redlock.DefaultTTL})
+	fast := f.newCandidate(ahead, schedule.WithGuard(guard))
+	f.waitFor(30*time.Second, "the fast replica leads", fast.leads)
+	right := f.newCandidate(0, schedule.WithGuard(guard))
 
-			var record ticktest.Record
-			first := time.Now().Add(ahead + lead).Truncate(time.Second)
-			ticks := []time.Time{first, first.Add(2 * guard)}
-			fast.start(&record, ticks[:1])
-			right.start(&record, ticks)
-			f.waitFor(lead+ahead, "the first tick runs",
-				func() bool { return len(record.Runs("mail")) > 0 })
-			f.must(fast.elector.Close())
-			f.waitFor(time.Until(first), "the other replica leads before the tick", right.leads)
-			f.waitFor(time.Minute, "the second tick runs",
-				func() bool { return len(record.Missed("mail", ticks)) == 0 })
-			record.Once(t)
-		})
-	}
+	var record ticktest.Record
+	first := time.Now().Add(ahead + lead).Truncate(time.Second)
+	ticks := []time.Time{first, first.Add(2 * guard)}
+	fast.start(&record, ticks[:1])
+	right.start(&record, ticks)
+	f.waitFor(lead+ahead, "the first tick runs",
+		func() bool { return len(record.Runs("mail")) > 0 })
+	f.must(fast.elector.Close())
+	f.waitFor(time.Until(first), "the other replica leads before the tick", right.leads)
+	f.waitFor(time.Minute, "the second tick runs",
+		func() bool { return len(record.Missed("mail", ticks)) == 0 })
+	record.Once(t)
 }

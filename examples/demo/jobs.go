@@ -43,8 +43,9 @@ var (
 	jobs = []job{mail, crm, prices, newsletter}
 )
 
-// takeoverLimit is longer than the lease, and shorter than the interval of newsletter.
-const takeoverLimit = ttl + 500*time.Millisecond
+// takeoverTime is the time in which a new leader must start an overdue tick. It is longer than the
+// lease, and shorter than the interval of newsletter.
+const takeoverTime = ttl + 500*time.Millisecond
 
 // nextTick returns the job's first tick after t.
 func (j job) nextTick(t time.Time) time.Time { return t.Truncate(j.every).Add(j.every) }
@@ -75,8 +76,7 @@ func startShared(locker *schedule.Locker, d *recorder) (stop func() error, err e
 func startElected(
 	client *redlock.Client, d *recorder, pages *http.ServeMux,
 ) (stop func() error, err error) {
-	elector, err := schedule.NewElector(client, "cron",
-		schedule.WithTakeover(takeoverLimit), schedule.WithOnChange(d.writeRole))
+	elector, err := schedule.NewElector(client, "cron", schedule.WithOnChange(d.writeRole))
 	if err != nil {
 		return nil, err
 	}
@@ -85,9 +85,9 @@ func startElected(
 	if err != nil {
 		return nil, errors.Join(err, elector.Close())
 	}
-	stop = func() error { return errors.Join(elector.Close(), scheduler.Shutdown()) }
+	stop = func() error { return errors.Join(scheduler.Shutdown(), elector.Close()) }
 	task := func(ctx context.Context) error {
-		// Plain gocron gives a task no tick. But even a takeover starts before the next one is due.
+		// Plain gocron gives a task no tick. A very late takeover stands for the newest one.
 		tick := schedule.Tick{Job: newsletter.name, At: time.Now().Truncate(newsletter.every)}
 		return work(d, newsletter.takes)(ctx, tick)
 	}

@@ -94,7 +94,7 @@ func killBeforeTick(ctx context.Context, s *cluster, leader string, tick time.Ti
 	endScene := s.beginScene(leaderScene(leader))
 	sendKill(s, s.replicaNamed(leader), "")
 	_ = sleepUntil(ctx, time.Now().Add(ttl))
-	poll(ctx, time.Until(tick.Add(takeoverLimit)), s.wasTakenOver)
+	poll(ctx, time.Until(tick.Add(takeoverTime)), s.wasTakenOver)
 	endFault()
 	endScene()
 	replace(ctx, s)
@@ -144,7 +144,7 @@ func (v *verdict) checkTakeover(t takeover, records []entry) {
 // change of leader, and only a fault may cause such a change.
 func (v *verdict) missOnLeader(j *jobVerdict, at time.Time) {
 	steady := slices.ContainsFunc(v.terms, func(t term) bool {
-		return t.from.Before(at.Add(-schedule.DefaultGuard)) && t.lastsUntil(at.Add(takeoverLimit))
+		return t.from.Before(at.Add(-schedule.DefaultGuard)) && t.lastsUntil(at.Add(takeoverTime))
 	})
 	switch hit := faultAt(v.faults, at); {
 	case wipedAt(v.faults, at):
@@ -175,6 +175,6 @@ func (v *verdict) checkOnLeader(j *jobVerdict, runs []taskRun) {
 func (v *verdict) followsStall(r taskRun) bool {
 	return slices.ContainsFunc(v.delays, func(d fault) bool {
 		return d.target == r.replica && d.to.Sub(d.from) > schedule.DefaultGuard &&
-			d.from.Before(r.received) && r.received.Before(d.to.Add(takeoverLimit))
+			d.from.Before(r.received) && r.received.Before(d.to.Add(takeoverTime))
 	})
 }

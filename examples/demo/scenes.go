@@ -64,7 +64,7 @@ func nodesScene(down []int, total int) scene {
 func leaderScene(name string) scene {
 	return scene{label: "leader " + name + " killed", title: "The leader, " + name + ", was killed",
 		text: fmt.Sprintf("Only the leader runs %s, whose next tick is due before the lease expires."+
-			" With WithTakeover, the next leader starts that tick late.", newsletter.name)}
+			" The next leader starts that tick late.", newsletter.name)}
 }
 
 func deployScene(name string) scene {

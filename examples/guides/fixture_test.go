@@ -59,7 +59,7 @@ func runGocron(ctx context.Context, scheduler gocron.Scheduler) error {
 // closeAtExit waits until ctx ends, and then stops an Elector and its gocron in the guide's order.
 func closeAtExit(ctx context.Context, elector *schedule.Elector, scheduler gocron.Scheduler) error {
 	<-ctx.Done()
-	return errors.Join(elector.Close(), scheduler.Shutdown())
+	return errors.Join(scheduler.Shutdown(), elector.Close())
 }
 
 // shutdownTime is how long shutDownAtExit lets runs finish, as examples/scheduler does.

@@ -66,7 +66,7 @@ func TestAnAlignedIntervalSurvivesDeploysUnderAnElector(t *testing.T) {
 			check(t, addAligned(s, gocron.NewTask(func() { runs.Add(1) })))
 			s.Start()
 			time.Sleep(7 * time.Minute)
-			check(t, errors.Join(elector.Close(), s.Shutdown()))
+			check(t, errors.Join(s.Shutdown(), elector.Close()))
 		}
 		if got := runs.Load(); got != 6 {
 			t.Errorf("got %d runs in 63 minutes, want 6", got)
@@ -120,7 +120,7 @@ func startWay(t *testing.T, way string, client *redlock.Client, task taskFunc) (
 		stop = func() error { return s.Shutdown() }
 	} else {
 		s, elector, err = withElector(client)
-		stop = func() error { return errors.Join(elector.Close(), s.Shutdown()) }
+		stop = func() error { return errors.Join(s.Shutdown(), elector.Close()) }
 	}
 	check(t, err)
 	_, err = s.NewJob(when, gocron.NewTask(task), gocron.WithName("job"))
@@ -187,10 +187,10 @@ func withLocker(client *redlock.Client) (gocron.Scheduler, error) {
 }
 
 func withElector(client *redlock.Client) (gocron.Scheduler, *schedule.Elector, error) {
-	elector, err := schedule.NewElector(client, "cron", schedule.WithTakeover(30*time.Second))
+	elector, err := schedule.NewElector(client, "cron")
 	if err != nil {
 		return nil, nil, err
 	}
 	scheduler, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
-	return scheduler, elector, err // close the elector before the scheduler's Shutdown
+	return scheduler, elector, err // close the elector after the scheduler's Shutdown
 }

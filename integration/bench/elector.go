@@ -22,8 +22,8 @@ import (
 
 const (
 	electorPeriod   = 30 * time.Second
-	electorServices = 15 // in each row; the two rows are due at alternate seconds
-	electorTicks    = 3  // of each service, before its leader fails
+	electorServices = 15
+	electorTicks    = 3 // of each service, before its leader fails
 )
 
 // An electorService is three gocron schedulers with Electors, and one job.
@@ -38,33 +38,24 @@ type electorService struct {
 // electors is the suite "elector".
 func electors(ctx context.Context, r *run) (report.Table, error) {
 	t := report.Table{Title: "gocron with an Elector",
-		Method: fmt.Sprintf("Each row has one node and %d services of three replicas, all in one"+
+		Method: fmt.Sprintf("One node has %d services of three replicas, all in one"+
 			" process. Each service has a job every %v, at its own second. After %d ticks, its leader"+
 			" loses Redis for good, a second before the next.",
 			electorServices, electorPeriod, electorTicks),
-		Columns: []report.Column{{Name: "option", Text: true},
+		Columns: []report.Column{
 			{Name: "commands/min", Help: "of one healthy service, including those in scripts."},
 			{Name: "p50", Help: "from the scheduled time to the run, under a healthy leader."},
 			{Name: "p90"}, {Name: "leaders failed"}, {Name: "lost"}, {Name: "twice"}}}
 	first := time.Now().Add(15 * time.Second).Truncate(time.Second)
-	var plain []string
-	var plainErr error
-	var wg sync.WaitGroup
-	wg.Go(func() { plain, plainErr = electorRow(ctx, "none", r.nodes[:1], first) })
-	takeover, err := electorRow(ctx, "WithTakeover", r.nodes[1:2], first.Add(time.Second),
-		schedule.WithTakeover(30*time.Second))
-	if wg.Wait(); plain != nil && takeover != nil {
-		t.Add(plain...)
-		t.Add(takeover...)
+	row, err := electorRow(ctx, r.nodes[:1], first)
+	if row != nil {
+		t.Add(row...)
 	}
-	return t, errors.Join(plainErr, err)
+	return t, err
 }
 
-// electorRow measures the services of one row.
-func electorRow(
-	ctx context.Context, name string, node redisproc.Nodes, first time.Time,
-	opts ...schedule.ElectorOption,
-) ([]string, error) {
+// electorRow measures the services.
+func electorRow(ctx context.Context, node redisproc.Nodes, first time.Time) ([]string, error) {
 	var services []*electorService
 	for i := range time.Duration(electorServices) {
 		s := &electorService{first: first.Add(i * electorPeriod / electorServices)}
@@ -72,7 +63,7 @@ func electorRow(
 		for range 3 {
 			rdb := redis.NewClient(&redis.Options{Addr: node[0].Addr()})
 			defer rdb.Close()
-			stop, err := s.addReplica(rdb, opts)
+			stop, err := s.addReplica(rdb)
 			if err != nil {
 				return nil, err
 			}
@@ -99,7 +90,7 @@ func electorRow(
 	if err := errors.Join(resetErr, err, ctx.Err()); err != nil {
 		return nil, err
 	}
-	return []string{name, fixed(float64(total)/healthy.Minutes()/electorServices, 0),
+	return []string{fixed(float64(total)/healthy.Minutes()/electorServices, 0),
 		millis(stats.Quantile(delays, 0.5)), millis(stats.Quantile(delays, 0.9)),
 		fmt.Sprint(failed), fmt.Sprint(lost), fmt.Sprint(twice)}, checkRepeats(twice)
 }
@@ -124,15 +115,13 @@ func tallyElectors(services []*electorService) (delays []time.Duration, lost, tw
 }
 
 // addReplica starts a replica on the given connection.
-func (s *electorService) addReplica(
-	rdb *redis.Client, opts []schedule.ElectorOption,
-) (stop func() error, err error) {
+func (s *electorService) addReplica(rdb *redis.Client) (stop func() error, err error) {
 	client, err := redlock.New(redlock.Config{Redis: []redis.UniversalClient{rdb},
 		Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return nil, err
 	}
-	elector, err := schedule.NewElector(client, fmt.Sprint(s.first.Unix()), opts...)
+	elector, err := schedule.NewElector(client, fmt.Sprint(s.first.Unix()))
 	if err != nil {
 		return nil, errors.Join(err, client.Close())
 	}
@@ -140,7 +129,7 @@ func (s *electorService) addReplica(
 	if err != nil {
 		return nil, errors.Join(err, client.Close())
 	}
-	stop = func() error { return errors.Join(elector.Close(), scheduler.Shutdown(), client.Close()) }
+	stop = func() error { return errors.Join(scheduler.Shutdown(), elector.Close(), client.Close()) }
 	period := int(electorPeriod / time.Second)
 	when := gocron.CronJob(fmt.Sprintf("%d-59/%d * * * * *", s.first.Second()%period, period), true)
 	if _, err := scheduler.NewJob(when, gocron.NewTask(func() { s.record(rdb) })); err != nil {

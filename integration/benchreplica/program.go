@@ -70,7 +70,7 @@ func startOnElector(_ context.Context, s store, j job) (func() error, error) {
 	if err != nil {
 		return nil, err
 	}
-	elector, err := schedule.NewElector(client, "cron", schedule.WithTakeover(programPeriod))
+	elector, err := schedule.NewElector(client, "cron")
 	if err != nil {
 		return nil, err
 	}
@@ -79,8 +79,9 @@ func startOnElector(_ context.Context, s store, j job) (func() error, error) {
 		return nil, err
 	}
 	stop := func() error {
+		err := scheduler.Shutdown()
 		_ = elector.Close() // a lease that is not released expires, and the table shows the cost
-		return errors.Join(scheduler.Shutdown(), client.Close())
+		return errors.Join(err, client.Close())
 	}
 	return stop, startProgram(scheduler, j)
 }

@@ -163,8 +163,8 @@ func ExampleForElector() {
 		log.Fatal(err)
 	}
 	scheduler.Start()
+	defer elector.Close() // runs after Shutdown
 	defer scheduler.Shutdown()
-	defer elector.Close() // runs before Shutdown
 
 	handlers := status.ForElector(elector)
 	mux := http.NewServeMux()

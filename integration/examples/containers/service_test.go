@@ -43,7 +43,7 @@ func ServeWithElector(ctx context.Context, addrs []string, send func(at time.Tim
 		return err
 	}
 	defer client.Close()
-	elector, err := schedule.NewElector(client, "cron", schedule.WithTakeover(30*time.Second))
+	elector, err := schedule.NewElector(client, "cron")
 	if err != nil {
 		return err
 	}
@@ -58,6 +58,7 @@ func ServeWithElector(ctx context.Context, addrs []string, send func(at time.Tim
 		scheduler.Start()
 		<-ctx.Done()
 	}
-	_ = elector.Close() // first, so that another replica leads while the last runs finish
-	return errors.Join(err, scheduler.Shutdown())
+	err = errors.Join(err, scheduler.Shutdown())
+	_ = elector.Close() // only now, so that the next leader overlaps no run
+	return err
 }

@@ -29,7 +29,7 @@ var (
 	prefix   = flag.String("prefix", "", "Config.Prefix")
 	period   = flag.Duration("period", time.Minute, "time between two ticks; must divide a minute")
 	guard    = flag.Duration("guard", schedule.DefaultGuard, "WithGuard")
-	takeover = flag.Bool("takeover", false, "use WithTakeover")
+	takeover = flag.Bool("takeover", false, "pass WithTakeover, which the last release needs")
 	stage    = flag.String("stage", "", `"before" or "during" the move from another elector`)
 )
 
@@ -71,8 +71,8 @@ func serve(ctx context.Context) error {
 		case <-hangups:
 			check(elector.Resign(ctx))
 		case <-ctx.Done():
-			check(elector.Close())
-			return scheduler.Shutdown()
+			check(scheduler.Shutdown())
+			return elector.Close()
 		}
 	}
 }

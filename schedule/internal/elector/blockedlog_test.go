@@ -28,7 +28,6 @@ func (l blockedLog) Handle(_ context.Context, r slog.Record) error {
 func TestATermEndsWhileTheLogBlocks(t *testing.T) {
 	t.Parallel()
 	inElection(t, "plain", func(e *election) {
-		e.opts = nil
 		e.config.Logger = slog.New(blockedLog(e.Context().Done()))
 		leader := e.join()
 		term, cancel := leader.Term(context.Background())

@@ -45,13 +45,15 @@ func TestASchedulerThatOutlivesItsElectorWarnsOnce(t *testing.T) {
 
 func TestTakeoverWarnsWithoutTheRestartGuard(t *testing.T) {
 	t.Parallel()
-	inEachElection(t, "no guard", func(e *election) {
-		e.config.DisableRestartGuard = true
-		e.join()
-		if got := e.log.Lines("WithTakeover takes over no tick"); len(got) != len(e.opts) {
-			e.Errorf("got %q, want %d warnings", got, len(e.opts))
-		}
-	})
+	for warnings, opts := range []options{nil, {schedule.WithTakeover(30 * time.Second)}} {
+		inElection(t, fmt.Sprint(len(opts), " options"), func(e *election) {
+			e.opts, e.config.DisableRestartGuard = opts, true
+			e.join()
+			if got := e.log.Lines("WithTakeover takes over no tick"); len(got) != warnings {
+				e.Errorf("got %q, want %d warnings", got, warnings)
+			}
+		})
+	}
 }
 
 func TestACallbackThatKeepsTheNextCallWaitingIsNamed(t *testing.T) {

@@ -21,13 +21,13 @@ import (
 // The kinds of scenes in TestTakeover.
 const (
 	singleFaults = "single faults" // the only kind in which a crontab may lose no tick
-	mixedFleet   = "mixed fleet"   // overlapping faults; half of the replicas lack WithTakeover
+	mixedFleet   = "mixed fleet"   // overlapping faults; half of the replicas use AsLocker
 	fullQueues   = "full queues"   // overlapping faults; some runs outlast their period
 	wrongClocks  = "wrong clocks"  // overlapping faults of replicas whose clocks are seconds apart
 )
 
 // A takeoverScene is one gocron program on several replicas. Its seed fixes the program, and the
-// times of all edits and faults, whether or not the replicas have WithTakeover.
+// times of all edits and faults, whether or not the replicas take over ticks.
 type takeoverScene struct {
 	kind       string
 	option     bool
@@ -235,7 +235,7 @@ func (s *takeoverScene) failing(r *gocronReplica) *gocronReplica {
 	return r
 }
 
-// Each scene runs with and without WithTakeover. The option must not lose or repeat a tick that the
+// Each scene runs with takeover, and with AsLocker. Takeover must not lose or repeat a tick that the
 // scene keeps without it, and a crontab must lose no tick to a single fault. The log counts the
 // exceptions; see takeoverchecks_test.go.
 func TestTakeover(t *testing.T) {

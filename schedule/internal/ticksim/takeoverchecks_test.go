@@ -30,7 +30,7 @@ type gocronCall struct {
 	asked, answered time.Duration
 	skew            time.Duration // of the replica's clock
 	led             bool          // the replica was the leader when gocron asked
-	option          bool          // the replica has WithTakeover
+	option          bool          // the replica takes over ticks
 	thawed          bool          // a freeze of the replica had just ended
 	err             error
 }

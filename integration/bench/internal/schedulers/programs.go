@@ -34,8 +34,8 @@ const (
 const (
 	redisLock    = "redis-lock"
 	newScheduler = "newscheduler"
-	repeating    = "repeat"  // NewScheduler with RepeatUnfinished
-	elector      = "elector" // with WithTakeover
+	repeating    = "repeat" // NewScheduler with RepeatUnfinished
+	elector      = "elector"
 
 	crontab  = "crontab"
 	interval = "interval"

@@ -80,8 +80,8 @@ func programTable(redisLockVersion string) report.Table {
 		Method: fmt.Sprintf("Each cell with a fault has its own Redis, or three nodes, with"+
 			" `appendonly yes`. Its %d replica processes start %v apart and share one clock. They"+
 			" have one job every %v. Its task takes %v, and returns early if its context ends."+
-			" gocron-redis-lock is %s, with `WithTries(1)` as in its README. The Elector has"+
-			" `WithTakeover` for one period. A cell has the starts after the first of a period /"+
+			" gocron-redis-lock is %s, with `WithTries(1)` as in its README."+
+			" A cell has the starts after the first of a period /"+
 			" the periods without a finished run. Such a period is skipped if `Observer.Skipped` got"+
 			" `ErrTickOverlap`. It is unreported if it neither was skipped nor reached `WithMissed`"+
 			" within %v of the last period's end.", replicas, startSpacing, programPeriod,
