@@ -171,6 +171,8 @@ var refusalCases = []remedyCase{
 		says:   "client is closed", advice: "fix the program"},
 }
 
+var watchedPair = steps((*scene).addReplica, (*scene).countReplica, (*scene).behindSentinel)
+
 var sentinelCases = []remedyCase{
 	{name: "no SentinelPassword", onlyOwnClient: true, setUp: (*scene).behindSentinel,
 		fault:  steps(send("ACL", "SETUSER", "default", ">"+scenePassword), (*scene).askSentinelAgain),
@@ -187,8 +189,21 @@ var sentinelCases = []remedyCase{
 	{name: "stopped behind a sentinel", onlyOwnClient: true, setUp: (*scene).behindSentinel,
 		fault: (*scene).stopServer, remedy: (*scene).startServer,
 		says: "Redis is unavailable", advice: adviceToStart},
-	{name: "missing replica", onlyOwnClient: true, onlyLater: true,
-		setUp: steps((*scene).addReplica, (*scene).countReplica, (*scene).behindSentinel),
+	{name: "own failover client, then Addrs", onlyOwnClient: true, onlyAtStart: true,
+		setUp: watchedPair, fault: steps(), remedy: func(s *scene) { s.settings.ownClient = false },
+		says: "name the Sentinel group", advice: "name the Sentinel group"},
+	{name: "own failover client, then the setting", onlyOwnClient: true, onlyAtStart: true,
+		setUp: watchedPair, fault: steps(),
+		remedy: func(s *scene) { s.do(upTo(1), "CONFIG", "SET", "min-replicas-to-write", 1) },
+		says:   "or set min-replicas-to-write", advice: "or set min-replicas-to-write"},
+	{name: "no SENTINEL MASTER", onlyAddrs: true, onlyAtStart: true, setUp: watchedPair,
+		fault:  send("ACL", "SETUSER", "default", "-sentinel|master"),
+		remedy: send("ACL", "SETUSER", "default", "+sentinel|master"),
+		says:   `\+sentinel\|master`, advice: `\+sentinel\|master`},
+	{name: "removed replica", onlyAddrs: true, onlyAtStart: true, setUp: watchedPair,
+		fault: (*scene).removeListedReplica, remedy: steps(send("SENTINEL", "RESET", "shop"), (*scene).awaitVote),
+		says: "SENTINEL RESET", advice: "follow"},
+	{name: "missing replica", onlyAddrs: true, onlyLater: true, setUp: watchedPair,
 		fault: (*scene).stopReplica, remedy: func(s *scene) { s.must(s.replica.Restart(false)) },
 		says: "replicas (to )?return", advice: "follow the steps"},
 	{name: "address of a sentinel", onlyAtStart: true, setUp: (*scene).behindSentinel,
@@ -201,6 +216,10 @@ var clusterCases = []remedyCase{
 	{name: "no hash tag", onlyAddrs: true, onlyAtStart: true, setUp: (*scene).inCluster,
 		fault:  func(s *scene) { s.settings.prefix = "shop:" },
 		remedy: func(s *scene) { s.settings.prefix = "{shop}:" }, says: "needs a hash tag"},
+	{name: "no CLUSTER NODES", onlyAtStart: true, setUp: (*scene).inReplicatedCluster,
+		fault:  send("ACL", "SETUSER", "default", "-cluster|nodes"),
+		remedy: send("ACL", "SETUSER", "default", "+cluster|nodes"),
+		says:   `\+cluster\|nodes`, advice: `\+cluster\|nodes`},
 	{name: "database in a cluster", onlyAddrs: true, onlyAtStart: true, setUp: (*scene).inCluster,
 		fault:  func(s *scene) { s.settings.db = 3 },
 		remedy: (*scene).removeDatabase,

@@ -255,6 +255,7 @@ func TestRealAnUnsafeServerIsRefusedUnlessTheGuardIsOff(t *testing.T) {
 		"an unknown section":       {func(string) string { return "ERR unknown section" }, "denies INFO"},
 		"no INFO":                  {func(string) string { return "ERR unknown command 'info'" }, "denies INFO"},
 		"Garnet":                   {replacing("# Server\r\n", "${0}garnet_version:1.0.50\r\n"), "it is Garnet"},
+		"Upstash":                  {replacing("# Server\r\n", "${0}upstash_version:1.13.3\r\n"), "it is Upstash"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -102,6 +102,9 @@ func (o serviceSettings) url() string {
 	if o.tls != nil {
 		u.Scheme = "rediss"
 	}
+	if o.masterName != "" {
+		u.RawQuery = "master_name=" + o.masterName
+	}
 	if o.tls != nil && o.tls.RootCAs != nil { // an address cannot name an authority
 		u.RawQuery = "skip_verify=true"
 	}
@@ -230,6 +233,21 @@ func (s *scene) stopReplica() {
 	})
 }
 
+// removeListedReplica stops a Redis replica that the sentinel lists, and empties the primary.
+func (s *scene) removeListedReplica() {
+	waitUntil(s.T, "the sentinel lists the replica", func() bool {
+		return len(s.operator.Do(s.Context(), "SENTINEL", "REPLICAS", "shop").Val().([]any)) == 1
+	})
+	s.must(s.replica.Kill(), s.server.Restart(true))
+}
+
+// awaitVote waits until the node votes or is in quarantine, without an operator's admission.
+func (s *scene) awaitVote() {
+	waitUntil(s.T, "the node is admitted", func() bool {
+		return !s.service.Nodes(s.Context())[0].VotesFrom.IsZero()
+	})
+}
+
 // admitServer ends the first quarantine before the service starts.
 func (s *scene) admitServer() { s.must(s.admitted(redlock.Config{}).Close()) }
 
@@ -248,6 +266,20 @@ func (s *scene) inCluster() {
 	s.use(s.cluster.Nodes[0])
 	s.settings.prefix = s.cluster.Prefix(0)
 	s.settings.ownCluster = true
+}
+
+// inReplicatedCluster replaces the server by a cluster's only primary, which has a Redis replica.
+func (s *scene) inReplicatedCluster() {
+	s.needRedis7()
+	s.cluster = redisproc.ClusterForTest(s.T, 1, 1)
+	s.use(s.cluster.Nodes[0])
+	s.settings.prefix = s.cluster.Prefix(0)
+	s.settings.ownCluster = true
+	send("SET", "raises the offset", "")(s)
+	waitUntil(s.T, "the replica has acknowledged", func() bool {
+		info := s.operator.Info(s.Context(), "replication").Val()
+		return strings.Contains(info, "state=online") && !strings.Contains(info, "offset=0,")
+	})
 }
 
 func (s *scene) beginMigration() {

@@ -86,5 +86,5 @@ func Outcome(r search.Report) string {
 func Table() []Row {
 	return slices.Concat(exclusionRows(), fencingRows(), guardRows(), lateRows(), retryRows(),
 		waitRows(), listsRows(), replicasRows(), minReplicasRows(), clusterRows(), recountRows(),
-		addressRows(), mistakeRows(), requestRows(), tickRows(), voteRows())
+		lossRows(), addressRows(), mistakeRows(), requestRows(), tickRows(), voteRows())
 }

@@ -30,7 +30,7 @@ func minReplicasRows() []Row {
 	return []Row{
 		row("loss", loss, holds(2_898)),
 		row("loss/an empty server counts as alone", loss, breaks(twice, 1_883), ignoreSetting),
-		// docs/failovers.md states this limit: an empty primary doubts no ticks.
+		// docs/failovers.md states this limit: new clients doubt no ticks on an empty primary.
 		row("loss, tick", withTick(loss), breaks("two runs", 4_054)),
 		row("no minute", hurried, holds(755)),
 		row("no minute/an empty server counts as alone", hurried, breaks(twice, 698),

@@ -9,7 +9,7 @@ var All = slices.Concat(voteMutants, quorumMutants, memberMutants, guardMutants,
 	requestMutants, controlMutants, protocolMutants, simMutants, clusterMutants, joiningMutants,
 	listsMutants, planMutants, sourceMutants, editMutants, rosterMutants, stallMutants, onceMutants,
 	historyMutants, recountMutants, repeatMutants, failoverMutants, unfiredMutants, hotNameMutants,
-	keyHookMutants,
+	keyHookMutants, serverMutants,
 	countedMutants, causeMutants, jumpMutants, forgetMutants)
 
 // shortRun limits the lock simulation to 600 fixed schedules. It stops at the first that fails.

@@ -15,3 +15,23 @@ func TestAServerIsShownWithItsOwnVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestAPrimaryWithoutARunIDIsIdentifiedByItsDataset(t *testing.T) {
+	t.Parallel()
+	for role, want := range map[string]string{"master": "abc", "slave": ""} {
+		if got := parseServerInfo("role:"+role+"\r\nmaster_replid:abc\r\n", nil).RunID; got != want {
+			t.Errorf("%s: got %q, want %q", role, got, want)
+		}
+	}
+}
+
+func TestOnlyAnEarlyRedisIgnoresMinReplicas(t *testing.T) {
+	t.Parallel()
+	for version, want := range map[string]bool{
+		"6.0.16": true, "6.2.6": true, "6.0.17": false, "6.2.7": false, "6.2.16": false, "7.0.0": false,
+	} {
+		if got := IgnoresMinReplicas(ServerInfo{Version: version, MinReplicas: 1}); got != want {
+			t.Errorf("%s: got %v, want %v", version, got, want)
+		}
+	}
+}

@@ -18,9 +18,10 @@
 // address that moves for all of them at once, and a health check that has missed a server or found
 // a new dataset.
 //
-// A loss of data can erase the number of servers. It is safe only with min-replicas-to-write, or if
-// the old primary stops before its address moves, and stays stopped. Redis counts the replicas for
-// that setting, and can count more of them than a client does; see [Config.MinReplicas].
+// A loss of data can erase the number of servers. It is safe only with min-replicas-to-write, with
+// the list of the sentinels or the cluster ([Config.Listed]), or if the old primary stops before its
+// address moves, and stays stopped. Redis counts the replicas for that setting, and can count more
+// of them than a client does; see [Config.MinReplicas].
 //
 // # What the model leaves out
 //
@@ -29,8 +30,8 @@
 //   - Single clients and their messages. A vote and an admission are atomic. The two steps of
 //     admit.lua are assumed to work; see [Rules.StampsAdmissions].
 //   - A health check that is late, as in a paused process, or whose new connection fails.
-//   - Defenses that need a client's memory, such as the new quarantine for an older dataset, and
-//     the check of the address once a minute.
+//   - Most defenses that need a client's memory, such as the new quarantine for an older dataset,
+//     and the check of the address once a minute.
 //   - Without min-replicas-to-write, a failover before clients have recorded a new replica.
 //   - A min-replicas-max-lag other than the 10 s for which a primary votes without its majority.
 //   - An address that returns to a replaced primary while its successor runs, as by a stale DNS

@@ -21,6 +21,7 @@ type missingReplicasError struct {
 	obstacle          error         // see outlook
 	left              time.Duration // until the node votes without them; 0 with an obstacle
 	replaced          bool          // see isReplacedPrimary
+	bySentinels       bool          // the number of Redis replicas is the one that the sentinels list
 }
 
 // newMissingReplicasError returns the refusal of a node with these numbers of Redis replicas.
@@ -73,6 +74,9 @@ func (e *missingReplicasError) Error() string {
 			e.left.Round(time.Second))
 	case e.obstacle == errOtherDataset:
 		return endless + "; another restart does not help. " + afterRestart
+	case e.bySentinels:
+		return endless + "; a restart does not help. Sentinels list a removed server until SENTINEL" +
+			" RESET. " + afterRemoval
 	case e.obstacle == errNoPlainAddress: // TrustReplicas is not safe with these
 		return endless + "; a restart does not help. " + afterRemoval
 	case e.obstacle == errInterrupted:
@@ -95,6 +99,7 @@ func (g *Guard) withOutlook(ctx context.Context, refusal error) error {
 	defer g.mu.Unlock()
 	updated := g.recount.newMissingReplicasError(stop.replicas, stop.missing)
 	updated.replaced = stop.replaced
+	updated.bySentinels = stop.bySentinels
 	if _, stopped := g.refusal.(*missingReplicasError); stopped { // else it has ended meanwhile
 		g.refusal = updated
 	}

@@ -26,7 +26,35 @@ var (
 		Cause:  "it is Garnet, whose scripts are not atomic by default",
 		Remedy: "use Redis or Valkey" + orAcceptTheRisk,
 	}
+	errUpstash = &redisnode.UnsafeError{
+		Cause:  "it is Upstash, where two servers can grant the same lock",
+		Remedy: "use Redis or Valkey" + orAcceptTheRisk,
+	}
+
+	errBelowMinReplicas = fmt.Errorf("not usable: %w", redisnode.ErrMinReplicas)
 )
+
+// checkProduct returns a refusal if the guard cannot rely on the scripts of this server.
+func checkProduct(server redisnode.ServerInfo) (refusal error) {
+	switch {
+	case server.Garnet:
+		return errGarnet
+	case server.Upstash:
+		return errUpstash
+	}
+	return nil
+}
+
+// isBelowMinReplicas reports whether a server should refuse writes, but runs scripts anyway, as an
+// early Redis 6 does. The guard then refuses in its place. Otherwise a primary that is cut off and
+// restarts empty would vote alone, although the operator relies on min-replicas-to-write.
+func (g *Guard) isBelowMinReplicas(state redisnode.Replication) bool {
+	if !state.NeedsReplicas {
+		return false
+	}
+	server := g.info.cached().details
+	return state.GoodReplicas < server.MinReplicas && redisnode.IgnoresMinReplicas(server)
+}
 
 // infoRefusal returns the refusal of a node that has answered INFO with an error.
 func infoRefusal(reply error) error {

@@ -1,0 +1,189 @@
+package redlock_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// Tests of a server that loses its record around a failover, without min-replicas-to-write.
+
+// A listedGroup is a server behind sentinels that list a number of servers.
+type listedGroup struct {
+	viaSentinel
+	servers, asked atomic.Int64
+}
+
+func newListedGroup(server *fakenode.Node, servers int64) *listedGroup {
+	g := &listedGroup{viaSentinel: viaSentinel{server.Address()}}
+	g.servers.Store(servers)
+	return g
+}
+
+func (g *listedGroup) CountServers(context.Context) (int, error) {
+	g.asked.Add(1)
+	return int(g.servers.Load()), nil
+}
+
+// An ownFailover is a server behind an application's own failover client.
+type ownFailover struct{ *fakenode.Address }
+
+func (ownFailover) HasPlainAddress() bool { return false }
+
+// wantStopFor fails the test unless the client gets no lock for a minute, and then names the cause.
+func wantStopFor(t *testing.T, client *redlock.Client, cause string) {
+	t.Helper()
+	grants, err := tryFor(t, client, time.Minute)
+	if grants > 0 || !strings.Contains(fmt.Sprint(err), cause) {
+		t.Errorf("got %d locks and %v, want none and %q", grants, err, cause)
+	}
+}
+
+func wantResumed(t *testing.T, client *redlock.Client) {
+	t.Helper()
+	if _, err := tryFor(t, client, time.Minute); err != nil {
+		t.Errorf("got %v, want a lock", err)
+	}
+}
+
+func TestAnEmptyServerNeedsAMajorityOfThoseThatSentinelsList(t *testing.T) {
+	t.Parallel()
+	for name, repair := range map[string]func(*fakenode.Node, *listedGroup){
+		"a third server returns": func(n *fakenode.Node, _ *listedGroup) { n.ShowReplicas(2, 0) },
+		"SENTINEL RESET":         func(_ *fakenode.Node, g *listedGroup) { g.servers.Store(2) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 1, func(f *fixture) {
+				f.nodes[0].ShowReplicas(1, 0)
+				group := newListedGroup(f.nodes[0], 5)
+				client := f.processAt(group, redlock.Config{}).Client
+				wantStopFor(f.T, client, "SENTINEL RESET")
+				repair(f.nodes[0], group)
+				wantResumed(f.T, client)
+				before := group.asked.Load()
+				wantResumed(f.T, client)
+				if asked := group.asked.Load() - before; asked > 0 {
+					f.Errorf("got %d requests for the list while the node votes, want none", asked)
+				}
+			})
+		})
+	}
+}
+
+func TestACutOffPrimaryStaysStoppedAfterAFlush(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		f.nodes[0].ShowReplicas(2, 0)
+		client := f.processAt(newListedGroup(f.nodes[0], 3), redlock.Config{}).Client
+		wantResumed(f.T, client)
+		f.nodes[0].ShowReplicas(0, 0)
+		f.nodes[0].Flush()
+		triggerHealthCheck(f.nodes[0])
+		wantStopFor(f.T, client, "may have been promoted")
+	})
+}
+
+func TestASingleServerBehindSentinelHasTheUsualQuarantine(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		client := f.processAt(newListedGroup(f.nodes[0], 1), redlock.Config{TTL: replicaTTL})
+		if got := time.Until(client.Nodes(f.Context())[0].VotesFrom); !near(got, replicaTTL) {
+			f.Errorf("the node votes in %v, want %v", got, replicaTTL)
+		}
+	})
+}
+
+func TestAnOwnFailoverClientIsRefusedWhileNothingStopsAnOldPrimary(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		const remedy = "name the Sentinel group"
+		server := f.nodes[0]
+		client := f.processAt(ownFailover{server.Address()}, redlock.Config{}).Client
+		wantResumed(f.T, client) // a single server
+		server.ShowReplicas(2, 1)
+		wantResumed(f.T, client)
+		server.ShowReplicas(2, 0)
+		triggerHealthCheck(server)
+		wantStopFor(f.T, client, remedy)
+		wantResumed(f.T, f.processAt(ownFailover{server.Address()}, redlock.Config{TrustReplicas: true}).Client)
+		server.ShowReplicas(0, 0)
+		server.Flush()
+		wantStopFor(f.T, client, remedy)
+		server.ShowReplicas(2, 1)
+		wantResumed(f.T, client)
+	})
+}
+
+func TestAnEmptyServerNeedsAMajorityOfThoseThatItsClusterLists(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		route := &slotRoute{primary: fakenode.New("primary")}
+		route.list(1, "")
+		client := slotClient(t, route, slotPrefix)
+		wantStopFor(t, client, "may have been promoted")
+		route.list(0, "")
+		wantResumed(t, client)
+	})
+}
+
+func TestAnEmptyServerWaitsForAPrimaryWithoutSlots(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		route := &slotRoute{primary: fakenode.New("primary")}
+		route.list(0, "old :0@0 master,fail - 0 0 1 disconnected\n")
+		got := time.Until(slotClient(t, route, slotPrefix).Nodes(t.Context())[0].VotesFrom)
+		if want := slotTTL + 13*time.Second; !near(got, want) {
+			t.Errorf("the node votes in %v, want %v", got, want)
+		}
+	})
+}
+
+func TestAClusterThatDeniesItsListIsRarelyAsked(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		route := &slotRoute{primary: fakenode.New("primary")}
+		client := slotClient(t, route, slotPrefix)
+		wantResumed(t, client) // a single server needs no list
+		if asked := route.timesAsked(); asked > 1 {
+			t.Errorf("got %d requests for the list of a single server, want 1", asked)
+		}
+		route.primary.ShowReplicas(1, 0)
+		wantStopFor(t, client, "denies CLUSTER NODES")
+		if asked := route.timesAsked(); asked > 14 {
+			t.Errorf("got %d requests for the list, want one in 5 s", asked)
+		}
+		route.list(1, "")
+		wantResumed(t, client)
+	})
+}
+
+// The old primary of a pair grants a lock 6 s after the partition.
+func TestAPromotedServerThatRestartsEmptyWaitsForTheOldPrimary(t *testing.T) {
+	t.Parallel()
+	for _, newClientFirst := range []bool{false, true} {
+		inBubble(t, 1, func(f *fixture) {
+			old, empty, cfg := f.nodes[0], fakenode.New("empty:6379"), redlock.Config{TTL: replicaTTL}
+			old.ShowReplicas(1, 0)
+			address := old.Address()
+			holder, rival := f.process(cfg), f.processAt(address, cfg)
+			f.outwaitQuarantine(holder, rival)
+			f.warmUp(&holder.user)
+			old.ShowReplicas(0, 0)
+			if newClientFirst {
+				f.processAt(empty.Address(), cfg).Nodes(f.Context())
+			}
+			address.MoveTo(empty)
+			address.Reconnect()
+			rival.Nodes(f.Context())
+			time.Sleep(6 * time.Second)
+			f.wantAfter(f.mustLock(&holder.user, "k", redlock.WithoutRenewal()), rival)
+		})
+	}
+}
