@@ -356,7 +356,7 @@ func TestSuspendedMachine(t *testing.T) {
 					time.Sleep(100 * time.Millisecond)
 					if left := la.Remaining(); left > max(time.Until(until), 0) {
 						f.Errorf("%v remaining, the keys have %v", left, time.Until(until))
-					} else if want := time.Until(until) - 102*time.Millisecond; want > 0 &&
+					} else if want := time.Until(until) - 1602*time.Millisecond; want > 0 &&
 						left < want-10*time.Millisecond {
 						f.Errorf("%v remaining, want about %v: the suspension was deducted twice", left, want)
 					}

@@ -50,6 +50,10 @@ func TestInvalidConfigs(t *testing.T) {
 		wantMsgs []string // one for each invalid field
 	}{
 		"no node": {redlock.Config{}, []string{"Addrs: no address"}},
+		"durations without a unit": {
+			redlock.Config{Addrs: threeAddrs, NodeTimeout: 500, ConnectTimeout: 5, RenewEvery: 3},
+			[]string{"NodeTimeout 500ns: below 1 ms", "ConnectTimeout 5ns: below 1 ms",
+				"RenewEvery 3ns: below 1 ms"}},
 		"both kinds": {redlock.Config{Addrs: threeAddrs, Clients: []*redis.Client{client}},
 			[]string{"Addrs and Clients"}},
 		"Redis and another kind": {redlock.Config{Redis: entries{client}, Addrs: threeAddrs,
@@ -205,10 +209,7 @@ func TestRiskyConfigsLogAWarning(t *testing.T) {
 		"three nodes": {3, redlock.Config{}, nil},
 		"prefix with a CR": {3, redlock.Config{Prefix: "shop:\r"},
 			[]string{"Prefix", "cannot be printed"}},
-		"four nodes": {4, redlock.Config{}, []string{"even number of nodes, 4", "than 3;"}},
-		"durations without a unit": {3,
-			redlock.Config{NodeTimeout: 500, ConnectTimeout: 5, RenewEvery: 3},
-			[]string{"NodeTimeout 500ns, ConnectTimeout 5ns, RenewEvery 3ns: a duration is below 1 ms"}},
+		"four nodes":          {4, redlock.Config{}, []string{"even number of nodes, 4", "than 3;"}},
 		"defaults below 1 ms": {3, redlock.Config{TTL: 3 * time.Millisecond}, nil},
 		"no restart guard": {3, redlock.Config{DisableRestartGuard: true},
 			[]string{"DisableRestartGuard"}},

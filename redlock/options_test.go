@@ -54,19 +54,18 @@ func TestAllInvalidOptionsAreReportedTogether(t *testing.T) {
 	}
 }
 
-func TestAnOptionWithoutAUnitWarnsOnce(t *testing.T) {
+func TestAMaxWaitWithoutAUnitWarnsOnce(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 1, func(f *fixture) {
 		var logs logBuffer
 		u := f.user(redlock.Config{Logger: logs.logger()})
 		f.use(u, "k", redlock.WithMaxWait(time.Millisecond), redlock.WithMinHold(time.Millisecond))
 		for _, name := range []string{"a", "b"} {
-			f.use(u, name, redlock.WithMaxWait(2), redlock.WithMinHold(5))
+			f.use(u, name, redlock.WithMaxWait(2))
 		}
 		got := logs.String()
-		if strings.Count(got, "\n") != 2 || !strings.Contains(got, "option=WithMaxWait value=2ns") ||
-			!strings.Contains(got, "option=WithMinHold value=5ns") {
-			f.Errorf("logged %q, want one warning for each option", got)
+		if strings.Count(got, "\n") != 1 || !strings.Contains(got, "option=WithMaxWait value=2ns") {
+			f.Errorf("logged %q, want one warning", got)
 		}
 	})
 }

@@ -96,17 +96,46 @@ func TestWithoutRenewalItEndsUnlessExtended(t *testing.T) {
 		u := f.user(redlock.Config{})
 		l := f.mustLock(u, "k", redlock.WithoutRenewal())
 		for range 5 {
-			time.Sleep(9 * time.Second)
+			time.Sleep(9800 * time.Millisecond)
 			f.wantHeld(l)
 			f.wantErr(l.Extend(f.Context()))
-			if left := l.Remaining(); left != 9898*time.Millisecond {
-				t.Errorf("%v remaining after an extend, want the full 9.898s", left)
+			if left := l.Remaining(); left != 8398*time.Millisecond {
+				t.Errorf("%v remaining after an extend, want the full 8.398s", left)
 			}
 		}
 		began := time.Now()
 		<-l.Lost()
-		f.wantTook(began, 9898*time.Millisecond, 9898*time.Millisecond)
+		f.wantTook(began, 9898*time.Millisecond, redlock.DefaultTTL)
 		f.wantLost(l)
+	})
+}
+
+func TestWithoutRenewalTheKeysExpireWithTheirTTL(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		var events eventRecorder
+		u := f.user(redlock.Config{Observer: events.observer()})
+		l := f.mustLock(u, "k", redlock.WithoutRenewal())
+		before := events.rounds()
+		time.Sleep(9800 * time.Millisecond)
+		f.wantHeld(l)
+		if left, rounds := f.nodes[0].TTL("k"), events.rounds()-before; !near(left,
+			200*time.Millisecond) || rounds != 2 {
+			f.Errorf("the key has %v left after %d rounds, want 200ms and 2", left, rounds)
+		}
+	})
+}
+
+func TestALockThatRunsOutBlamesNoHealthyNode(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		u := f.warmUser()
+		delayReplies(30*time.Millisecond, f.nodes...)
+		l := f.mustLock(u, "k", redlock.WithoutRenewal(), redlock.WithTTL(time.Second))
+		<-l.Lost()
+		if errs := f.roundError(context.Cause(l.Context())).Errs; len(errs) > 0 {
+			f.Errorf("got the errors %v, want none", errs)
+		}
 	})
 }
 

@@ -69,6 +69,20 @@ func TestSlewedClocksNeverAllowTwoHolders(t *testing.T) {
 	})
 }
 
+func TestSlewedClocksGiveALockWithoutRenewalOneHolder(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		f.admitAll()
+		a, b := f.process(redlock.Config{}), f.process(redlock.Config{})
+		f.warmUp(&b.user)
+		f.slew([]int{0, 1, 2}, a.machine)
+		la := f.mustLock(&a.user, "k", redlock.WithoutRenewal())
+		lb, err := b.Lock(f.Context(), "k")
+		f.wantErr(err)
+		f.wantAtMostOneValid(la, lb)
+	})
+}
+
 func TestACorrectedClockCostsNoVote(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
@@ -134,7 +148,7 @@ func TestTheDriftAllowanceOfALock(t *testing.T) {
 		want   time.Duration
 	}{
 		{0, nil, 8398 * time.Millisecond},
-		{0, []redlock.LockOption{redlock.WithoutRenewal()}, 9898 * time.Millisecond},
+		{0, []redlock.LockOption{redlock.WithoutRenewal()}, 8398 * time.Millisecond},
 		{0.1, nil, 8998 * time.Millisecond},
 		{0.1, []redlock.LockOption{redlock.WithoutRenewal()}, 8998 * time.Millisecond},
 		{redlock.DefaultDriftFactor, nil, 9898 * time.Millisecond},

@@ -22,7 +22,7 @@ import (
 const specTTL = redlock.DefaultTTL
 
 // specDrift is "minus some milliseconds in order to compensate for clock drift between processes".
-var specDrift = vote.Drift(specTTL, redlock.DefaultDriftFactor)
+var specDrift = vote.Drift(specTTL, 0.16)
 
 // "SET resource_name my_random_value NX PX 30000": a key with a value and an expiry, set only if it
 // does not exist.
@@ -179,7 +179,9 @@ func TestSpecStep3RoundLongerThanValidity(t *testing.T) {
 func TestSpecStep4ValidityShrinks(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
-		l := f.mustLock(f.user(redlock.Config{}), "k", redlock.WithoutRenewal())
+		u := f.user(redlock.Config{})
+		l := f.mustLock(u, "k", redlock.WithoutRenewal())
+		u.cut(0, 1, 2) // or the nodes would confirm the rest of the TTL
 		for elapsed := time.Duration(0); elapsed < specTTL-specDrift; elapsed += time.Second {
 			if got, want := l.Remaining(), specTTL-specDrift-elapsed; got != want {
 				t.Fatalf("after %v: %v remaining, want %v", elapsed, got, want)
@@ -418,9 +420,11 @@ func TestSpecSafetyKeysOutliveTheValidity(t *testing.T) {
 		f.warmUp(a)
 		for i, n := range f.nodes {
 			n.Faults().DelayRequests(fakenode.Fixed(time.Duration(i) * 20 * time.Millisecond))
-			n.Drift(0.009 * float64(i%3-1))
+			n.Drift(0.15 * float64(i%3-1))
 		}
 		l := f.mustLock(a, "k", redlock.WithoutRenewal())
+		time.Sleep(time.Second)
+		a.cut(0, 1, 2, 3, 4)
 		time.Sleep(l.Remaining() - time.Millisecond)
 		f.wantHeld(l)
 		keys := 0
@@ -558,7 +562,7 @@ func TestSpecExtendNeedsAMajority(t *testing.T) {
 func TestSpecExtendWithinTheValidity(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(f *fixture) {
-		a := f.user(redlock.Config{})
+		a := f.user(redlock.Config{DriftFactor: 0.01}) // so that Until is final
 		l := f.mustLock(a, "k", redlock.WithoutRenewal())
 		time.Sleep(l.Remaining() - 50*time.Millisecond)
 		delayReplies(75*time.Millisecond, f.nodes...) // every node says yes, too late

@@ -79,7 +79,7 @@ func (c *caller) options() []redlock.LockOption {
 		return nil
 	}
 	return []redlock.LockOption{pick(c.rand, redlock.WithTTL(c.TTL/2), redlock.WithoutRenewal(),
-		redlock.WithMaxHold(c.TTL), redlock.WithMinHold(2*c.trip()))}
+		redlock.WithMaxHold(c.TTL), redlock.WithMinHold(max(2*c.trip(), time.Millisecond)))}
 }
 
 // work holds locks that were just won, for up to a few round trips.
