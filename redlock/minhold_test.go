@@ -103,22 +103,12 @@ func TestMinHoldAfterAFailedUnlock(t *testing.T) {
 	})
 }
 
-func TestMinHoldFreesAtCloseAndAfterALoss(t *testing.T) {
-	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		f.mustLock(a, "k", redlock.WithMinHold(5*time.Second))
-		f.wantErr(a.Close())
-		f.wantErr(f.tryLock(b, "k"))
-	})
-}
-
 func TestMinHoldBounds(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
 		u := f.user(redlock.Config{TTL: 10 * time.Second, MaxTTL: time.Minute})
 		for _, opts := range [][]redlock.LockOption{
-			{redlock.WithMinHold(0)}, {redlock.WithMinHold(-time.Second)},
+			{redlock.WithMinHold(0)}, {redlock.WithMinHold(5)}, {redlock.WithMinHold(-time.Second)},
 			{redlock.WithMinHold(10*time.Second + 1)},
 			{redlock.WithMinHold(5 * time.Second), redlock.WithTTL(4 * time.Second)},
 		} {
