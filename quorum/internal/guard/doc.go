@@ -52,7 +52,8 @@
 //	Redis replicas          redlock/{replicas,failover,reboot,recount,address,advice}_test.go
 //	Redis Cluster           redlock/clusterguard_test.go
 //	independence            redlock/{independence,duplicate,recheck}_test.go
-//	nodes without INFO      redlock/{noinfo,miniredis}_test.go
+//	loss of data, Sentinel  redlock/{listing,minreplicas}_test.go
+//	refused servers         redlock/{noinfo,miniredis}_test.go, schedule/cli/unsafe_test.go
 //	clock steps             redlock/clock_test.go
 //	backoff                 quorum/backoff_test.go
 //	real servers            redlock/realnodes_*_test.go
