@@ -10,7 +10,7 @@ var All = slices.Concat(voteMutants, quorumMutants, memberMutants, guardMutants,
 	listsMutants, planMutants, sourceMutants, editMutants, rosterMutants, stallMutants, onceMutants,
 	historyMutants, recountMutants, repeatMutants, failoverMutants, unfiredMutants, hotNameMutants,
 	keyHookMutants, serverMutants,
-	countedMutants, causeMutants, jumpMutants, forgetMutants)
+	countedMutants, handoverMutants, causeMutants, jumpMutants, forgetMutants)
 
 // shortRun limits the lock simulation to 600 fixed schedules. It stops at the first that fails.
 var shortRun = []string{"QUORUMLOCK_SEEDS=600", "QUORUMLOCK_SEED=1"}
