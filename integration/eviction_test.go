@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -59,6 +60,76 @@ func TestASingleRedisEvicts(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Clients compete for a lock on a full cache, which evicts all that it may several times a second.
+// Under allkeys-lru that is ql:node too, like a flush, so those evictions are rare.
+func TestAnEvictedLockHasOneHolder(t *testing.T) {
+	t.Parallel()
+	for policy, pause := range map[string]time.Duration{
+		"volatile-lru": 200 * time.Millisecond, "allkeys-lru": 3 * ttl,
+	} {
+		t.Run(policy, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, 1, WithConfig("maxmemory 8mb", "maxmemory-policy "+policy))
+			f.must(f.admittedClient(redlock.Config{}).Close())
+			cache := redis.NewClient(&redis.Options{Addr: f.Addrs()[0]})
+			defer cache.Close()
+			ctx, cancel := context.WithCancel(t.Context())
+			var clients sync.WaitGroup
+			defer clients.Wait()
+			defer cancel()
+			e := &evictedLock{fixture: f}
+			for range 3 {
+				c := f.newClient(redlock.Config{})
+				clients.Go(func() { e.compete(ctx, c) })
+			}
+			for range max(3, 10*time.Second/pause) {
+				won := e.wins.Load()
+				time.Sleep(pause)
+				f.waitFor(settleTimeout, "a client wins", func() bool { return e.wins.Load() > won })
+				cache.SetRange(ctx, "burst", 8<<20, "x") // a full node may refuse
+				cache.Del(ctx, "burst")
+			}
+			evicted := cache.InfoMap(ctx, "stats").Item("Stats", "evicted_keys")
+			if t.Logf("%d holders, %s evicted keys", e.wins.Load(), evicted); evicted == "0" {
+				t.Error("no key was evicted")
+			}
+		})
+	}
+}
+
+// An evictedLock checks the holders of one name.
+type evictedLock struct {
+	*fixture
+	wins atomic.Int64
+
+	mu   sync.Mutex // guards last
+	last *redlock.Lock
+}
+
+// compete keeps trying the lock until ctx ends, and holds it long enough for an eviction.
+func (e *evictedLock) compete(ctx context.Context, c *redlock.Client) {
+	for every := time.Tick(10 * time.Millisecond); ctx.Err() == nil; <-every {
+		if l, err := c.TryLock(ctx, "invoice"); err == nil {
+			e.won(l)
+			time.Sleep(150 * time.Millisecond)
+			_ = l.Unlock(ctx) // allkeys-lru can end the lock
+		}
+	}
+}
+
+func (e *evictedLock) won(l *redlock.Lock) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.last != nil && e.last.Remaining() > 0 && l.Remaining() > 0 {
+		e.Errorf("two holders, with tokens %d and %d", e.last.Token(), l.Token())
+	}
+	if e.last != nil && l.Token() <= e.last.Token() {
+		e.Errorf("got the token %d after %d", l.Token(), e.last.Token())
+	}
+	e.last = l
+	e.wins.Add(1)
 }
 
 // evictedIntervals has the interval of each job of an evictedService, in seconds.

@@ -25,7 +25,7 @@ func TestSuitesPrintTheirTables(t *testing.T) {
 		"locks":    {run{rounds: 2, duration: moment}, "1 node, fsync, 64 callers bare scripts"},
 		"handoff":  {run{rounds: 1, duration: moment, only: "1+1"}, "1+1, 1-20 ms bsm/redislock"},
 		"hot":      {run{duration: moment, only: " 100/s"}, "TryLock, 100/s quorumlock 2 "},
-		"election": {run{rounds: 5}, "20 quorumlock 0 0"},
+		"election": {run{rounds: 5, policy: "volatile-lru"}, "20 quorumlock 0 0"},
 		"burst":    {run{rounds: 1, jobs: 3, only: "1 ms"}, "3 jobs, 1 ms Scheduler 3"},
 		"idle":     {run{duration: moment}, "service, with scrapes and RepeatUnfinished"},
 	} {

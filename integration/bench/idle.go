@@ -45,7 +45,7 @@ func idle(ctx context.Context, r *run) (t report.Table, err error) {
 		{"an idle client", r.startIdleClient},
 		{fmt.Sprintf("%d idle jobs on %d replicas", r.jobs, r.replicas), r.startIdleJobs},
 	}, serviceCases()...)
-	nodes, err := startNodes(ctx, len(cases))
+	nodes, err := r.startNodes(ctx, len(cases))
 	if err != nil {
 		return t, err
 	}

@@ -57,7 +57,8 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 			" \"fsync\", the node has appendfsync always. An occasional lock has a new name, and"+
 			" follows %v of idleness.", r.duration, r.rounds, loneTurn, occasional),
 	}
-	durable, err := startNodes(ctx, 1, redisproc.WithConfig("appendonly yes", "appendfsync always"))
+	durable, err := r.startNodes(ctx, 1,
+		redisproc.WithConfig("appendonly yes", "appendfsync always"))
 	if err != nil {
 		return t, err
 	}

@@ -52,6 +52,7 @@ type run struct {
 	rounds, jobs, replicas int
 	duration               time.Duration
 	only                   string
+	policy                 string // the servers' maxmemory-policy
 
 	libraries []peers.Library // quorumlock is first
 	nodes     redisproc.Nodes
@@ -71,6 +72,8 @@ func main() {
 		" contain this")
 	flag.IntVar(&r.replicas, "replicas", 0, "idle: replicas (default 3)")
 	flag.IntVar(&r.jobs, "jobs", 0, "burst: jobs (default 1000); idle: 10")
+	flag.StringVar(&r.policy, "policy", "", "locks, handoff, hot, election, burst, idle, elector: the"+
+		" servers' maxmemory-policy, such as volatile-lru (default noeviction)")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second interrupt ends the program at once
@@ -94,7 +97,7 @@ func (r *run) measure(ctx context.Context, suite string, stdout, stderr io.Write
 	}
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
-	if r.nodes, err = startNodes(ctx, defaultNodes); err != nil {
+	if r.nodes, err = r.startNodes(ctx, defaultNodes); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.nodes.Close()) }()
@@ -103,6 +106,9 @@ func (r *run) measure(ctx context.Context, suite string, stdout, stderr io.Write
 		return err
 	}
 	table, err := suites[suite](ctx, r)
+	if r.policy != "" {
+		table.Title += ", with " + r.policy
+	}
 	if len(table.Rows) > 0 {
 		fmt.Fprintf(stdout, "\n%s\n\n%s", report.ThisMachine(fmt.Sprint(info)), &table)
 	}
@@ -110,7 +116,12 @@ func (r *run) measure(ctx context.Context, suite string, stdout, stderr io.Write
 }
 
 // startNodes starts nodes that vote at once.
-func startNodes(ctx context.Context, n int, opts ...redisproc.Option) (redisproc.Nodes, error) {
+func (r *run) startNodes(
+	ctx context.Context, n int, opts ...redisproc.Option,
+) (redisproc.Nodes, error) {
+	if r.policy != "" { // with enough memory, so that all libraries keep their keys
+		opts = append(opts, redisproc.WithConfig("maxmemory 1gb", "maxmemory-policy "+r.policy))
+	}
 	nodes, err := redisproc.Start(ctx, n, opts...)
 	if err != nil {
 		return nil, err

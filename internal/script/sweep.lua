@@ -35,5 +35,7 @@ end
 -- A node at maxmemory refuses HSET only as a script's first write, so delete a field that never
 -- exists.
 call('HDEL', node, '')
-call('HSET', node, 'sweep', string.format('%.0f ', now) .. cursor)
+-- The time is padded, because Redis keeps a hash of up to 512 fields as a list unless a value is
+-- longer than 64 bytes. With 64 busy names, searching that list adds a third to their cost.
+call('HSET', node, 'sweep', string.format('%064.0f ', now) .. cursor)
 return cursor == '0' and '0' or '+'

@@ -2,6 +2,7 @@ package nodetest
 
 import (
 	"crypto/sha1"
+	"encoding/binary"
 	"fmt"
 	"time"
 
@@ -78,7 +79,8 @@ var spareCases = []testCase{
 	}},
 	{"a top does not fall, unless a wrong clock has raised it", func(f *fixture) {
 		f.spares = true
-		field := fmt.Sprintf("top:%x", sha1.Sum([]byte(f.keys.Lock)))[:len("top:abc")]
+		sum := sha1.Sum([]byte(f.keys.Lock))
+		field := fmt.Sprint("top:", binary.BigEndian.Uint16(sum[:])>>4%1024)
 		for ahead, stays := range map[time.Duration]bool{time.Minute: true, 2 * week: false} {
 			top := digits(uint64(time.Now().Add(ahead).UnixMicro()))
 			f.Data.SetHash(f.keys.Node, map[string]string{field: top}, 0)
@@ -125,7 +127,7 @@ var spareCases = []testCase{
 	{"a sweep deletes the expired spares, and then pauses", func(f *fixture) {
 		const expired = 2500 // several pages
 		live := fmt.Sprint(time.Now().Add(time.Hour).UnixMilli(), " ", owner)
-		fields := map[string]string{"spare:live": live, "top:abc": "1", "since": "1"}
+		fields := map[string]string{"spare:live": live, "top:7": "1", "since": "1"}
 		for i := range expired {
 			fields[fmt.Sprint("spare:", i)] = "1000 " + owner
 		}
@@ -136,7 +138,7 @@ var spareCases = []testCase{
 		for i := 0; i < expired; i += 10 {
 			f.wantNoField(fmt.Sprint("spare:", i))
 		}
-		for _, field := range []string{"spare:live", "top:abc", "since"} {
+		for _, field := range []string{"spare:live", "top:7", "since"} {
 			f.wantHash(f.keys.Node, field, fields[field])
 		}
 		f.Data.SetHash(f.keys.Node, map[string]string{"spare:0": fields["spare:0"],

@@ -27,6 +27,8 @@ type Record struct {
 	Handle string            // of the lock "handed over"
 	Tokens map[string]uint64 // the last fencing token of each lock, job and lease
 
+	EvictedToken uint64 // of the lock "evicted"; 0 before stored format 11
+
 	GocronTick time.Time // stored for the jobs of the gocron program
 
 	Jobs      []schedule.JobRecord             // as the release read them
@@ -95,6 +97,9 @@ func leave(ctx context.Context, addrs []string) (*Record, error) {
 		return nil, err
 	}
 	if err := leaveLocks(ctx, client, r); err != nil {
+		return nil, err
+	}
+	if err := leaveSpare(ctx, addrs, r); err != nil {
 		return nil, err
 	}
 	for _, identity := range []string{"waits", "waits, too"} {

@@ -52,6 +52,7 @@ func TestStoredDataIsGoneOnWith(t *testing.T) {
 			t.Errorf("%s: reachable %v, says %v; want no vote after a restart", node.Node, node.Reachable, node.Err)
 		}
 	}
+	s.wantSpare(ctx, t)
 	s.wantHistories(ctx, t, client)
 	ticks := s.startTicks(t, client)
 	s.wantReadable(ctx, t, client)
@@ -72,6 +73,7 @@ func TestStoredDataIsGoneOnWith(t *testing.T) {
 	wantTicks(ctx, t, ticks)
 	s.wantNewLeader(ctx, t, elector)
 	s.wantPaused(ctx, t, client)
+	s.wantTokenAboveTop(ctx, t)
 	s.wantGocronContinued(ctx, t, client)
 }
 

@@ -1,0 +1,153 @@
+package redlock_test
+
+import (
+	"fmt"
+	"log/slog"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/realclient"
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+func (f *fixture) setPolicy(policy string) {
+	for _, n := range f.nodes {
+		n.SetServerConfig(fakenode.ServerConfig{Evicts: policy})
+	}
+}
+
+// evict removes every key with a TTL, as the volatile policies can.
+func (f *fixture) evict() {
+	for _, n := range f.nodes {
+		n.Evict(func(k fakenode.Key) bool { return k.TTL != fakenode.NoExpiry })
+	}
+}
+
+// connectedUser returns a user whose health checks recur, as on real nodes.
+func (f *fixture) connectedUser() *user {
+	var nodes []redisnode.Node
+	for _, n := range f.nodes {
+		f.admit(n, "")
+		nodes = append(nodes, n.Link())
+	}
+	cfg := redlock.Config{Logger: slog.New(slog.DiscardHandler)}
+	return &user{Client: openOn(f.T, cfg, fakenode.Connected(nodes), &steppedClock{})}
+}
+
+func (f *fixture) spares() (count int) {
+	for field := range f.nodes[0].Hash("ql:node") {
+		if strings.HasPrefix(field, "spare:") {
+			count++
+		}
+	}
+	return count
+}
+
+func TestAnEvictedLockKeepsItsHolder(t *testing.T) {
+	t.Parallel()
+	for _, guardOff := range []bool{false, true} {
+		inBubble(t, 1, func(f *fixture) {
+			f.setPolicy("volatile-lru")
+			cfg := redlock.Config{DisableRestartGuard: guardOff}
+			l, rival := f.mustLock(f.user(cfg), "k"), f.user(cfg)
+			for range 5 {
+				f.evict()
+				f.wantErr(f.tryLock(rival, "k"), redlock.ErrHeld)
+				f.evict()
+				time.Sleep(redlock.DefaultTTL / 2)
+			}
+			f.wantHeld(l)
+			f.evict()
+			realclient.Must(f, l.Unlock(f.Context()))
+			f.mustLock(rival, "k")
+		})
+	}
+}
+
+// The client has sent no INFO yet.
+func TestTheFirstCallOfAClientSeesASpare(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		f.setPolicy("volatile-lru")
+		f.mustLock(f.user(redlock.Config{Identity: "holder"}), "k")
+		f.evict()
+		got, err := f.user(redlock.Config{}).Inspect(f.Context(), "k")
+		if err != nil || got.Holder != "holder" {
+			f.Errorf("got %+v, %v; want the holder", got, err)
+		}
+	})
+}
+
+func TestSparesFollowAPolicyThatChanges(t *testing.T) {
+	t.Parallel()
+	const noticed = 30 * time.Second
+	inBubble(t, 1, func(f *fixture) {
+		holder, rival := f.connectedUser(), f.connectedUser()
+		l := f.mustLock(holder, "k")
+		if got := f.spares(); got != 0 {
+			f.Errorf("got %d spares with noeviction, want none", got)
+		}
+		f.setPolicy("volatile-lru")
+		time.Sleep(noticed)
+		f.evict()
+		f.wantErr(f.tryLock(rival, "k"), redlock.ErrHeld)
+
+		f.setPolicy("")
+		time.Sleep(noticed)
+		realclient.Must(f, l.Unlock(f.Context()))
+		f.mustLock(f.connectedUser(), "k")
+		if got := f.spares(); got != 0 {
+			f.Errorf("got %d spares after the return to noeviction, want none", got)
+		}
+	})
+}
+
+// Spares can fill a cache, which then refuses all locks.
+func TestAnIdleClientSweepsAFullNode(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		f.setPolicy("volatile-lru")
+		u := f.connectedUser()
+		f.mustLock(u, "held")
+		node := f.nodes[0].Hash("ql:node")
+		for i := range 8000 { // more pages than the test has health checks
+			node[fmt.Sprint("spare:crashed ", i)] = "1000 ql1:gone/1"
+		}
+		f.nodes[0].SetHash("ql:node", node, 0)
+		f.nodes[0].SetFull(true)
+		time.Sleep(time.Minute)
+		if got := f.spares(); got != 1 {
+			f.Errorf("got %d spares, want only that of the held lock", got)
+		}
+	})
+}
+
+func TestRealNodeWithNoevictionPaysNothingForSpares(t *testing.T) {
+	t.Parallel()
+	const locks = 200
+	line := regexp.MustCompile(`cmdstat_(\w+):calls=(\d+)`)
+	for policy, want := range map[string]int{"noeviction": 9, "volatile-lru": 12} {
+		f := onRealNodes(t, 1, redisproc.WithConfig("maxmemory-policy "+policy))
+		c := f.admitted(redlock.Config{})
+		f.mustUnlock(f.mustLock(c, "k"))
+		realclient.Do(t, f.servers[0], "CONFIG", "RESETSTAT")
+		for range locks {
+			f.mustUnlock(f.mustLock(c, "k"))
+		}
+		stats, commands := realclient.Do(t, f.servers[0], "INFO", "commandstats"), 0
+		for _, m := range line.FindAllStringSubmatch(stats, -1) {
+			if calls, _ := strconv.Atoi(m[2]); m[1] != "evalsha" && m[1] != "info" {
+				commands += calls
+			}
+		}
+		if got := commands / locks; got != want {
+			t.Errorf("%s: got %d commands for a lock, want %d:\n%s", policy, got, want, stats)
+		}
+	}
+}
