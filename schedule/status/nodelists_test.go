@@ -6,6 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/diagnosis"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/wiring"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
@@ -40,12 +47,12 @@ func TestUnsafeListIsTheHeadlineOnBothSidesUntilItsClientIsGone(t *testing.T) {
 		f.until("00:01:10")
 		f.compareLists(a, old)
 
-		const harm = "A lock can have two holders, and a tick can run twice."
+		const harm = "Only the list that came first gets locks and runs ticks."
 		got := get(f, page, "/").lacks("<old>").
 			has("<h1>Unsafe: &lt;old&gt; has a different list of nodes</h1>").
 			says(harm, "<old> node-0:6379 web-1 (this replica) node-0:6379, node-1:6379, node-2:6379",
 				"Stop or roll back", "sync failed at 00:01")
-		if n := strings.Count(got.Body.String(), "run twice"); n != 1 {
+		if n := strings.Count(got.Body.String(), "came first"); n != 1 {
 			f.Errorf("the page warns %d times, want once", n)
 		}
 		get(f, page, "/?job=sync").says(harm)
@@ -60,6 +67,46 @@ func TestUnsafeListIsTheHeadlineOnBothSidesUntilItsClientIsGone(t *testing.T) {
 		f.compareLists(a)
 		get(f, page, "/").lacks("Unsafe", harm)
 		get(f, metrics, "/").has(none)
+	})
+}
+
+// connectedReplica returns a replica that checks the lists of nodes by itself.
+func (f *fixture) connectedReplica(name string, nodes ...*fakenode.Node) *replica {
+	var links []redisnode.Node
+	for _, n := range nodes {
+		links = append(links, n.Link())
+	}
+	f.config.Identity = name
+	client, err := redlock.New(wiring.On(f.config, fakenode.Connected(links), clock.System{}))
+	must(f, err)
+	f.Cleanup(func() { client.Close() })
+	p := &replica{t: f.T, client: client}
+	p.Scheduler, err = schedule.New(client)
+	must(f, err)
+	f.Cleanup(p.stop)
+	p.Start()
+	return p
+}
+
+func TestARefusedListIsExplainedUntilTheReplicaResumes(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		old := f.connectedReplica("old", f.nodes[0])
+		f.until("00:01:00")
+		later := f.connectedReplica("later", f.nodes...)
+		page, health := status.Page(later.Scheduler), status.Health(later.Scheduler)
+		refused := diagnosis.OtherList
+		for _, at := range []string{"00:01:01", "00:02:00"} { // during the first quarantine, and later
+			f.until(at)
+			get(f, health, "/?need=quorum").is(http.StatusServiceUnavailable).
+				has("no quorum: "+refused.Cause, refused.Remedy)
+			get(f, page, "/").says(refused.Cause, refused.Remedy[1:], "old").lacks("Starting")
+			get(f, status.Health(old.Scheduler), "/?need=quorum").is(http.StatusOK)
+		}
+		old.stop()
+		old.client.Close()
+		f.until("00:02:45")
+		get(f, health, "/?need=quorum").is(http.StatusOK).has("ok: 3 of 3 nodes vote\n")
+		get(f, page, "/").lacks(refused.Cause)
 	})
 }
 

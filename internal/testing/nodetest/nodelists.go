@@ -49,6 +49,29 @@ var nodeListCases = []testCase{
 			f.Errorf("got %+v, want one list, just written by three and dated 5 min ago", got)
 		}
 	}},
+	{"a list keeps its earliest rank until it waits", func(f *fixture) {
+		grants := func(hours time.Duration) script.Standing {
+			return script.Standing{State: script.ListGrants, At: -hours * time.Hour}
+		}
+		undecided, unranked := script.Standing{State: script.ListUndecided}, script.Standing{}
+		waits := script.Standing{State: script.ListWaits, At: time.Hour, Rival: "b has c, d"}
+		for i, step := range [][2]script.Standing{ // what is sent, and what is then stored
+			{undecided, undecided}, {undecided, undecided},
+			{grants(1), grants(1)}, {grants(2), grants(2)}, {grants(0), grants(2)},
+			{undecided, grants(2)}, {waits, waits}, {undecided, waits}, {grants(0), grants(0)},
+			{unranked, unranked}, {undecided, unranked},
+		} {
+			if got := f.record("+a", step[0]); got != step[1] {
+				f.Errorf("step %d: got %+v, want %+v", i, got, step[1])
+			}
+		}
+	}},
+	{"a list that begins to grant ranks after all others", func(f *fixture) {
+		f.record("+a\n-b", script.Standing{State: script.ListGrants, At: time.Hour})
+		if got := f.record("+a", script.Standing{State: script.ListGrants}); got.At != time.Hour {
+			f.Errorf("got %+v, want the other list's time, an hour from now", got)
+		}
+	}},
 	{"a list without the node's name is not recorded", func(f *fixture) {
 		for range 2 { // the first call names the node
 			if got := f.lists("a", "+b", f.now(), "me").Lists; len(got) > 0 {
@@ -125,7 +148,27 @@ var nodeListCases = []testCase{
 
 // Lists returns the command for lists.lua. date is in ms, by the node's clock.
 func Lists(key, name, list string, date int64, details string) *redisnode.Command {
-	return Command(script.Lists, key, name, list, date, details, listLifetime.Milliseconds())
+	return listsWith(script.Standing{}, key, name, list, date, details)
+}
+
+func listsWith(
+	s script.Standing, key, name, list string, date int64, details string,
+) *redisnode.Command {
+	return Command(script.Lists, key, name, list, date, details, listLifetime.Milliseconds(),
+		s.State, s.At.Microseconds(), s.Rival)
+}
+
+// record records a list with a standing, and returns the standing that the node then has.
+func (f *fixture) record(list string, s script.Standing) script.Standing {
+	f.Helper()
+	f.lists("a", "", 0, "")
+	reply, err := script.ParseLists(f.text(listsWith(s, f.listsKey(), "a", list, f.now(), "me")))
+	if err != nil || len(reply.Lists) == 0 || reply.Lists[0].Field != list {
+		f.Fatalf("got %+v and %v, want the list %q first", reply, err, list)
+	}
+	got := reply.Lists[0].Standing
+	got.At = got.At.Round(time.Hour)
+	return got
 }
 
 func (f *fixture) listsKey() string { return strings.TrimSuffix(f.keys.Node, "node") + "lists" }

@@ -1,6 +1,7 @@
 package seeded
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"log/slog"
@@ -13,13 +14,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
 // Simulate calls run in a new synctest bubble, and returns the violations that run has found. A
-// goroutine that stays blocked is a violation too. If there are violations, the trace stays in the
-// directory for temporary files, and the first line of the result names its file. The trace also
-// stays after a data race, and if a panic or a timeout ends the process.
+// goroutine that stays blocked is a violation too, and so is a refused list of nodes. If there are
+// violations, the trace stays in the directory for temporary files, and the first line of the result
+// names its file. The trace also stays after a data race, and if a panic or a timeout ends the
+// process.
 func Simulate(t *testing.T, seed uint64, run func(*Trace) []string) (violations []string) {
 	file, err := os.CreateTemp("", fmt.Sprintf("quorumlock-seed-%d-*.trace", seed))
 	if err != nil {
@@ -44,6 +47,7 @@ func Simulate(t *testing.T, seed uint64, run func(*Trace) []string) (violations 
 		violations = slices.Insert(violations, 0, where)
 	}()
 	synctest.Test(t, func(*testing.T) { violations = run(trace) })
+	violations = append(violations, trace.refusal()...)
 	returned = true
 	return violations
 }
@@ -55,6 +59,19 @@ type Trace struct {
 	file *os.File   // has no buffer, which would lose the last events before a crash
 	line []byte     // reused by add
 	err  error      // of the first write that failed
+
+	refused string // the first line that shows a refused list of nodes
+}
+
+// refusal returns a violation if a client has refused its list of nodes. All clients of a simulation
+// have the same nodes, so no fault may cause that.
+func (t *Trace) refusal() []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.refused == "" {
+		return nil
+	}
+	return []string{"a client has refused equal lists of nodes: " + t.refused}
 }
 
 // add adds a line that consists of words. It writes a line feed within a word as "|".
@@ -65,6 +82,9 @@ func (t *Trace) add(actor string, words ...string) {
 	line = append(line, actor...)
 	for _, word := range words {
 		line = append(append(line, ' '), strings.ReplaceAll(word, "\n", "|")...)
+	}
+	if t.refused == "" && bytes.Contains(line, []byte(diagnosis.OtherList.Cause)) {
+		t.refused = string(line)
 	}
 	t.line = append(line, '\n')
 	_, err := t.file.Write(t.line)

@@ -1,0 +1,110 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// This file has the calls with which clients compare their lists of nodes.
+
+// An AsideAnswer is one node's result of ExecAside.
+type AsideAnswer struct {
+	Reply string
+	Err   error
+	At    time.Time // when the reply arrived; zero if none has
+}
+
+// ExecAside sends each node its element of commands, outside the queues and the restart guard. A
+// failure opens no circuit breaker and starts no backoff. A node that is known to fail is not asked.
+// ExecAside blocks as Survey does.
+func (g *Group) ExecAside(ctx context.Context, commands []*redisnode.Command) []AsideAnswer {
+	return g.ExecEarly(ctx, commands, 1<<len(g.members)-1, func(int, AsideAnswer) {})
+}
+
+// ExecEarly is ExecAside for a client whose handshakes may still be running. It calls each with the
+// answers as they arrive, concurrently and maybe after it has returned.
+//
+// A node outside known may be a test server, which must get no keys that the test has not asked
+// for. Such a node first gets INFO. A test server answers with its error to that.
+func (g *Group) ExecEarly(
+	ctx context.Context, commands []*redisnode.Command, known vote.Set, each func(int, AsideAnswer),
+) []AsideAnswer {
+	answers, answered := askEach(ctx, g, 1<<len(g.members)-1,
+		func(m *member, ctx context.Context) (AsideAnswer, bool) {
+			var answer AsideAnswer
+			if !known.Has(m.index) {
+				answer = m.refuseTestServer(ctx)
+			}
+			if answer.Err == nil {
+				answer = m.execAside(ctx, commands[m.index])
+			}
+			each(m.index, answer)
+			return answer, answer.Err == nil
+		})
+	for i, m := range g.members {
+		switch {
+		case m.isJoining():
+			answers[i].Err = ErrJoining
+		case !answered.Has(i):
+			answers[i].Err = m.explainTimeout(errNodeTimeout)
+		}
+		answers[i].Err = preferContextErr(ctx, answers[i].Err)
+	}
+	return answers
+}
+
+// execAside is ExecAside for one node.
+func (m *member) execAside(ctx context.Context, command *redisnode.Command) AsideAnswer {
+	batch := redisnode.Batch{Calls: []redisnode.Call{{Command: command}}}
+	if err := m.sendAside(ctx, &batch); err != nil {
+		return AsideAnswer{Err: err}
+	}
+	return AsideAnswer{Reply: batch.Calls[0].Reply, Err: batch.Calls[0].Err, At: time.Now()}
+}
+
+// refuseTestServer returns an answer with an error if the node is a test server, or fails.
+func (m *member) refuseTestServer(ctx context.Context) AsideAnswer {
+	batch := redisnode.Batch{WantReplication: true}
+	if err := m.sendAside(ctx, &batch); err != nil {
+		return AsideAnswer{Err: err}
+	}
+	if err := batch.ReplicationErr; err != nil && redisnode.IsTestServerReply(err) {
+		return AsideAnswer{Err: err, At: time.Now()}
+	}
+	return AsideAnswer{}
+}
+
+// sendAside executes a batch, unless the node is known to fail.
+func (m *member) sendAside(ctx context.Context, batch *redisnode.Batch) error {
+	m.mu.Lock()
+	err := m.breaker.err()
+	m.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	for first := true; ; first = false {
+		try := *batch // after an error, the node's client may still be using it
+		try.Calls = slices.Clone(batch.Calls)
+		if err := m.guard.Exec(ctx, &try); err == nil {
+			*batch = try
+			return nil
+		} else if !shouldRetry(ctx, err, first) {
+			return err
+		}
+	}
+}
+
+// RestartQuarantine restarts the quarantine of the given nodes, and reports whether all have
+// answered. It blocks for at most NodeTimeout, or until ctx ends.
+func (g *Group) RestartQuarantine(ctx context.Context, nodes vote.Set) bool {
+	errs, answered := askEach(ctx, g, nodes, func(m *member, ctx context.Context) (error, bool) {
+		_, err := m.guard.RestartQuarantine(ctx)
+		return err, false // no node can stand in for another
+	})
+	return answered == nodes && errors.Join(errs...) == nil
+}

@@ -1,0 +1,457 @@
+package redlock_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+	"unicode"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/diagnosis"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// resumeTime is how long after the last client with the earlier list the later list grants locks.
+const resumeTime = 42 * time.Second
+
+// unsafePairs are an earlier and a later list.
+var unsafePairs = [][2]string{{"A", "ABC"}, {"ABC", "A"}, {"ABC", "ABD"}, {"ABC", "ADE"}}
+
+// onVotingNodes runs a test on five nodes that are past their quarantine.
+func onVotingNodes(t *testing.T, test func(f *fixture)) {
+	t.Helper()
+	inBubble(t, 5, func(f *fixture) {
+		for _, n := range f.nodes {
+			f.admit(n, "")
+		}
+		test(f)
+	})
+}
+
+// pod returns a client as on real servers. A lower-case node is joining. All pods have the same
+// addresses, except those whose names begin with "alias".
+func (f *fixture) pod(name, list string) *listUser {
+	f.Helper()
+	u, host := &listUser{name: name, links: make(map[rune]*listLink)}, "redis"
+	if strings.HasPrefix(name, "alias") {
+		host = name
+	}
+	cfg := redlock.Config{Identity: name, Logger: slog.New(slog.NewTextHandler(&u.log, nil))}
+	var nodes []redisnode.Node
+	for _, r := range list {
+		link := &listLink{Link: f.letter(r).Link(), addr: listAddr(host, unicode.ToUpper(r))}
+		if unicode.IsLower(r) {
+			cfg.Joining = append(cfg.Joining, link.addr)
+		}
+		u.links[r], nodes = link, append(nodes, link)
+	}
+	u.Client = openOn(f.T, cfg, fakenode.Connected(nodes), clock.System{})
+	return u
+}
+
+// tryFree takes and releases a lock that no other client wants.
+func (f *fixture) tryFree(u *listUser) error {
+	l, err := u.TryLock(f.Context(), "free for "+u.name)
+	if err == nil {
+		return l.Unlock(f.Context())
+	}
+	return err
+}
+
+func (f *fixture) wantGrant(u *listUser) {
+	f.Helper()
+	if err := f.tryFree(u); err != nil {
+		f.Fatalf("%s: got %v, want a lock", u.name, err)
+	}
+}
+
+func (f *fixture) wantRefusal(u *listUser) {
+	f.Helper()
+	if err := f.tryFree(u); !errors.Is(err, redisnode.ErrOtherList) {
+		f.Fatalf("%s: got %v, want the refusal of its list", u.name, err)
+	}
+}
+
+// during calls check every half second.
+func during(d time.Duration, check func()) {
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second / 2) {
+		check()
+	}
+}
+
+func TestOnlyTheEarlierOfTwoUnsafeListsGrantsLocks(t *testing.T) {
+	t.Parallel()
+	for _, lists := range unsafePairs {
+		onVotingNodes(t, func(f *fixture) {
+			fleet := f.pod("fleet", lists[0])
+			time.Sleep(35 * time.Second)
+			later := f.pod("later", lists[1])
+			err := f.tryFree(later)
+			f.wantErr(err, redlock.ErrNoQuorum)
+			synctest.Wait()
+			want := []string{diagnosis.OtherList.Cause, diagnosis.OtherList.Remedy, "fleet"}
+			for _, r := range lists[0] + lists[1] {
+				want = append(want, listAddr("redis", r))
+			}
+			for where, text := range map[string]string{"error": fmt.Sprint(err),
+				"log": later.log.String(), "status": fmt.Sprint(later.Nodes(f.Context())[0].Err)} {
+				for _, part := range want {
+					if !strings.Contains(text, part) {
+						f.Errorf("%v: the %s lacks %q:\n%s", lists, where, part, text)
+					}
+				}
+			}
+			f.wantKeys("free for later", 0)
+			during(time.Minute, func() { f.wantGrant(fleet); f.wantRefusal(later) })
+
+			fleet.Close()
+			_, err = later.Lock(f.withTimeout(resumeTime), "k")
+			if f.wantErr(err); !strings.Contains(later.log.String(), "no longer waits for another") {
+				f.Errorf("%v: the log lacks the end of the wait:\n%s", lists, later.log.String())
+			}
+		})
+	}
+}
+
+func TestTheFirstCallNamesTheListBeforeAQuarantine(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		f.pod("fleet", "A")
+		time.Sleep(time.Minute)
+		f.letter('A').Faults().DelayReplies(fakenode.Fixed(5 * time.Millisecond))
+		f.wantRefusal(f.pod("later", "ABC"))
+	})
+}
+
+// D and E alone could grant the lock.
+func TestTheFirstLockWaitsForASlowerSharedNode(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		f.pod("fleet", "ABC")
+		time.Sleep(time.Minute)
+		delayReplies(10*time.Millisecond, f.letter('A'))
+		f.wantRefusal(f.pod("later", "ADE"))
+		f.letter('E').Pause()
+		f.wantRefusal(f.pod("beside a silent node", "ACDE"))
+	})
+}
+
+func TestOfListsThatStartTogetherExactlyOneGrantsLocks(t *testing.T) {
+	t.Parallel()
+	for round := range 60 {
+		onVotingNodes(t, func(f *fixture) {
+			lists := unsafePairs[round%len(unsafePairs)]
+			var calls atomic.Int64
+			for _, n := range f.nodes {
+				n.Faults().DelayRequests(func() time.Duration { // spread over 0 to 3 ms
+					return time.Duration(calls.Add(1)*int64(round)*769%3000) * time.Microsecond
+				})
+			}
+			var grants [2]atomic.Int64
+			var all sync.WaitGroup
+			for i := range 6 {
+				all.Go(func() {
+					u := f.pod(fmt.Sprint("pod ", i), lists[i%2])
+					for range 2 {
+						if f.tryFree(u) == nil {
+							grants[i%2].Add(1)
+						}
+						time.Sleep(time.Minute)
+					}
+				})
+			}
+			all.Wait()
+			if a, b := grants[0].Load(), grants[1].Load(); a+b != 6 || a*b != 0 {
+				f.Errorf("round %d: %v got %d and %d locks, want 6 for one list", round, lists, a, b)
+			}
+		})
+	}
+}
+
+// The lists cannot see each other while A is down.
+func TestALaterListLosesItsLocksWhenItMeetsAnEarlierOne(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		f.letter('A').Faults().Down(true)
+		fleet := f.pod("fleet", "ABC")
+		time.Sleep(3 * time.Second)
+		later := f.pod("later", "ADE")
+		kept := f.mustLock(&user{Client: fleet.Client}, "kept")
+		lost := f.mustLock(&user{Client: later.Client}, "lost")
+		time.Sleep(time.Minute)
+		f.letter('A').Faults().Down(false)
+		during(25*time.Second, func() { f.wantGrant(fleet) })
+		f.wantRefusal(later)
+		if kept.Context().Err() != nil || lost.Context().Err() == nil {
+			f.Errorf("got %v and %v, want only the later list's lock to end",
+				context.Cause(kept.Context()), context.Cause(lost.Context()))
+		}
+	})
+}
+
+func TestALaterListResumesNoHandle(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		fleet := f.pod("fleet", "ABC")
+		time.Sleep(time.Minute)
+		handle, err := f.mustLock(&user{Client: fleet.Client}, "k").Detach()
+		f.wantErr(err)
+		later := f.pod("later", "ABD")
+		for range 2 { // during its first check, and after it
+			if _, err := later.Resume(f.Context(), handle); !errors.Is(err, redisnode.ErrOtherList) {
+				f.Fatalf("got %v, want the refusal of the list", err)
+			}
+		}
+		synctest.Wait()
+		_, err = f.pod("worker", "CBA").Resume(f.Context(), handle)
+		f.wantErr(err)
+	})
+}
+
+// The later list has no record of what ran under the earlier one, nor of its longer locks.
+func TestALaterListBeginsWithAQuarantine(t *testing.T) {
+	t.Parallel()
+	for _, replaced := range []bool{false, true} {
+		onVotingNodes(t, func(f *fixture) {
+			fleet := f.pod("fleet", "ABC")
+			time.Sleep(time.Minute)
+			later := f.pod("later", "A")
+			time.Sleep(time.Minute + time.Second)
+			fleet.Close()
+			closed := time.Now()
+			if replaced { // the next client starts when the wait is just over
+				time.Sleep(15 * time.Second)
+				later.Close()
+				time.Sleep(16 * time.Second)
+				later = f.pod("next", "A")
+			}
+			time.Sleep(resumeTime)
+			f.wantGrant(later)
+			if from := later.Nodes(f.Context())[0].VotesFrom; from.Before(closed) {
+				f.Errorf("A votes from %v, want a quarantine after %v", from, closed)
+			}
+		})
+	}
+}
+
+func TestALaterListKeepsWaitingWhenTheSharedNodeRestarts(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		fleet := f.pod("fleet", "ABC")
+		time.Sleep(time.Minute)
+		later := f.pod("later", "ADE")
+		time.Sleep(25 * time.Second)
+		f.letter('A').RestartEmpty()
+		during(time.Minute, func() {
+			next := f.pod("next", "ADE")
+			f.wantRefusal(next)
+			next.Close()
+			f.wantRefusal(later)
+			f.wantGrant(fleet)
+		})
+	})
+}
+
+func TestALaterListResumesWhileAllSharedNodesAreDown(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		fleet := f.pod("fleet", "ABC")
+		time.Sleep(time.Minute)
+		later := f.pod("later", "ADE")
+		time.Sleep(25 * time.Second)
+		fleet.Close()
+		f.letter('A').Faults().Down(true)
+		during(15*time.Second, func() { f.wantRefusal(later) })
+		time.Sleep(resumeTime - 15*time.Second)
+		f.wantGrant(later)
+	})
+}
+
+// While C is down, the wrong list is safe, and its pod resumes.
+func TestAWrongPodNeverStopsTheFleet(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		replica := f.pod("replica", "ABC")
+		time.Sleep(2 * time.Second)
+		wrong, c := f.pod("wrong", "ABD"), f.letter('C')
+		for _, fault := range []func(){
+			c.RestartEmpty, func() { c.Faults().Down(true) }, func() { c.Faults().Down(false) },
+			f.letter('A').Flush, f.letter('D').RestartEmpty,
+		} {
+			fault()
+			for range 10 {
+				during(5*time.Second, func() { f.wantGrant(replica) })
+				replica.Close()
+				replica = f.pod("replica", "ABC")
+			}
+		}
+		f.wantRefusal(wrong)
+	})
+}
+
+func TestAReplicaThatWasCutOffDuringAChangeDoesNotStopTheFleet(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		old := f.pod("old", "ABC")
+		cut := func(on bool) {
+			for _, link := range old.links {
+				link.Faults().Partition(on)
+			}
+		}
+		time.Sleep(time.Hour / 10)
+		cut(true)
+		time.Sleep(time.Minute)
+		fleet := f.pod("fleet", "ABD")
+		time.Sleep(time.Minute)
+		cut(false)
+		during(time.Minute, func() { f.wantGrant(fleet) })
+		f.wantRefusal(old)
+	})
+}
+
+// Each client lives for a moment, and most follow a fault at once.
+func TestEqualListsAreNeverRefused(t *testing.T) {
+	t.Parallel()
+	for _, names := range [][2]string{{"one", "other"}, {"alias-1", "alias-2"}} {
+		onVotingNodes(t, func(f *fixture) {
+			a, b, c := f.nodes[0], f.nodes[1], f.nodes[2]
+			var snapshot *fakenode.Snapshot
+			for _, fault := range []func(){
+				func() {}, c.RestartEmpty, b.Flush, a.Restart,
+				func() { a.Delete(listsKey); b.Delete(listsKey) }, // as by eviction
+				func() { c.Faults().Down(true) }, func() { c.RestartEmpty(); c.Faults().Down(false) },
+				func() { snapshot = b.Snapshot() }, func() { b.RestartFromSnapshot(snapshot) },
+				func() { a.SetFull(true) }, func() { a.SetFull(false) },
+				func() { b.Refuse("NOPERM no", "lists"); c.Refuse("NOPERM no", "lists") },
+			} {
+				fault()
+				for i := range 12 {
+					u := f.pod(names[i%2], []string{"ABC", "CAB", "BCA"}[i%3])
+					f.wantGrant(u)
+					u.Close()
+					time.Sleep(time.Second)
+				}
+			}
+		})
+	}
+}
+
+// A lock takes three round trips: two for the handshake, and the bid.
+func TestTheFirstLockTakesNoLongerForTheLists(t *testing.T) {
+	t.Parallel()
+	const trip = 30 * time.Millisecond
+	for _, inUse := range []bool{false, true} {
+		for _, silent := range []bool{false, true} {
+			onVotingNodes(t, func(f *fixture) {
+				if inUse {
+					f.pod("fleet", "ABC")
+					time.Sleep(time.Minute)
+				}
+				delayReplies(trip, f.nodes...)
+				if silent {
+					f.letter('C').Pause()
+				}
+				began := time.Now()
+				f.mustLock(&user{Client: f.pod("new", "CBA").Client}, "k")
+				f.wantTook(began, 3*trip, 3*trip)
+			})
+		}
+	}
+}
+
+func TestANewReplicaDoesNotWaitForASilentNode(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		f.pod("fleet", "ABC")
+		time.Sleep(time.Minute)
+		f.letter('C').Pause()
+		began := time.Now()
+		f.mustLock(&user{Client: f.pod("new", "CBA").Client}, "k")
+		f.wantTook(began, 0, 0)
+	})
+}
+
+func TestAClientThatStartsInAnOutageChecksBeforeItsFirstLock(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		f.pod("fleet", "ABC")
+		time.Sleep(time.Minute)
+		f.letter('A').Faults().Down(true)
+		later := f.pod("later", "A")
+		time.Sleep(time.Second)
+		f.letter('A').Faults().Down(false)
+		during(15*time.Second, func() { f.wantErr(f.tryFree(later), redlock.ErrNoQuorum) })
+	})
+}
+
+// Each deploy is rolled back once.
+func TestAPlannedChangeIsNeverRefused(t *testing.T) {
+	t.Parallel()
+	for _, lists := range plannedChanges {
+		onVotingNodes(t, func(f *fixture) {
+			running := f.pod("replica 0", lists[0])
+			for i, list := range []string{lists[1], lists[0], lists[1],
+				strings.ToUpper(lists[1]), lists[1], strings.ToUpper(lists[1])} {
+				next := f.pod(fmt.Sprint("replica ", i+1), list)
+				during(15*time.Second, func() { f.wantGrant(next); f.wantGrant(running) })
+				running.Close()
+				during(31*time.Second, func() { f.wantGrant(next) })
+				f.wantSilent(running, next)
+				running = next
+			}
+		})
+	}
+}
+
+func TestAForgottenJoiningCanBeAddedAtOnce(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		f.pod("fleet", "ABC")
+		time.Sleep(time.Minute)
+		f.wantRefusal(f.pod("forgot", "ABD"))
+		synctest.Wait()
+		f.wantGrant(f.pod("fixed", "ABd"))
+	})
+}
+
+// A client of v0.17.0 records its list without a standing, as Lists does without background checks.
+func (f *fixture) released(name, list string) {
+	var nodes []redisnode.Node
+	for _, r := range list {
+		nodes = append(nodes, &listLink{Link: f.letter(r).Link(), addr: listAddr("redis", r)})
+	}
+	c := openOn(f.T, redlock.Config{Identity: name, Logger: slog.New(slog.DiscardHandler)}, nodes,
+		clock.System{})
+	go func() {
+		for ctx := f.Context(); ctx.Err() == nil; clock.SleepUnless(ctx, 10*time.Second, nil) {
+			c.Lists(ctx)
+		}
+	}()
+}
+
+func TestAListOfAnEarlierReleaseStopsOnlyALaterList(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		f.released("old fleet", "ABC")
+		time.Sleep(time.Minute)
+		wrong := f.pod("wrong", "ADE")
+		f.wantRefusal(wrong)
+		f.released("old and wrong", "ABD")
+		time.Sleep(time.Minute)
+		during(time.Minute, func() {
+			upgraded := f.pod("upgraded", "ABC")
+			f.wantGrant(upgraded)
+			upgraded.Close()
+			f.wantRefusal(wrong)
+		})
+	})
+}
