@@ -12,6 +12,7 @@
 // relies on their result: a node whose dataset is newer than a write does not vote while the lock
 // may be valid, issues larger tokens, and does not count as read for the tick.
 //
-// [CheckWarning] compares the rule by which clients warn of each other's lists with the same
-// decisions.
+// [CheckWarning] compares the rule by which clients call each other's lists unsafe with the same
+// decisions. They then warn, and refuse the later list. The model does not cover which list that is;
+// the tests of package redlock do.
 package lists
