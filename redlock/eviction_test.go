@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -81,6 +82,18 @@ func TestTheFirstCallOfAClientSeesASpare(t *testing.T) {
 		if err != nil || got.Holder != "holder" {
 			f.Errorf("got %+v, %v; want the holder", got, err)
 		}
+	})
+}
+
+func TestAClientKeepsSparesIfItsFirstInfoFails(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		f.setPolicy("volatile-lru")
+		var failed atomic.Bool
+		f.nodes[0].RefuseSomeInfos(func() bool { return !failed.Swap(true) })
+		f.mustLock(f.user(redlock.Config{}), "k")
+		f.evict()
+		f.wantErr(f.tryLock(f.user(redlock.Config{}), "k"), redlock.ErrHeld)
 	})
 }
 

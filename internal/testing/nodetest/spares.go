@@ -56,6 +56,15 @@ var spareCases = []testCase{
 		f.wantNoField("spare:"+f.keys.Lock)
 		f.acquire(f.request(owner), script.Done)
 	}},
+	{"a client without spares leaves none of a used handle", func(f *fixture) {
+		f.spares = true
+		f.acquire(f.request(owner), script.Done)
+		f.spares = false
+		f.swap(owner, rival, time.Minute, script.Done)
+		f.release(rival, script.Done)
+		f.spares = true
+		f.swap(owner, rival, time.Minute, script.NoKey)
+	}},
 	{"an expired spare blocks nothing", func(f *fixture) {
 		f.spares = true
 		f.Data.SetHash(f.keys.Node, map[string]string{"spare:" + f.keys.Lock: "1000 " + owner}, 0)
