@@ -5,7 +5,7 @@ import "slices"
 // All lists every mutant. The tables are grouped by the code that their mutants change.
 var All = slices.Concat(voteMutants, quorumMutants, memberMutants, guardMutants, ledgerMutants,
 	nodeMutants, scriptMutants, redlockMutants, specMutants, scheduleMutants, recoveryMutants,
-	electorMutants, evictionMutants, sqlMutants, retryMutants, waitMutants, slotMutants,
+	electorMutants, evictionMutants, spareMutants, sqlMutants, retryMutants, waitMutants, slotMutants,
 	requestMutants, controlMutants, protocolMutants, simMutants, clusterMutants, joiningMutants,
 	precedenceMutants,
 	listsMutants, planMutants, sourceMutants, editMutants, rosterMutants, stallMutants, onceMutants,
