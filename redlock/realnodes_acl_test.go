@@ -137,7 +137,7 @@ func TestRealACL(t *testing.T) {
 	t.Logf("allowed and not used here: %v", unused)
 	expected := []string{
 		"client|setname", "hello", "select", // users' own clients, and /db in an address
-		"hdel", "hlen", "hkeys", "exists", // ticks, and nodes without INFO
+		"hdel", "hlen", "hkeys", "exists", // ticks
 		"ping",        // only where a node has failed
 		"unsubscribe", // only while a call waits for another name
 	}
@@ -174,29 +174,13 @@ func TestRealACLWithUserClients(t *testing.T) {
 	}
 }
 
-// Without permission for INFO there is no restart guard, and Nodes and the log say so. Without
-// PUBLISH and SUBSCRIBE, waiters must poll.
-func TestRealACLWithoutInfo(t *testing.T) {
+// Without PUBLISH and SUBSCRIBE, waiters must poll.
+func TestRealACLWithoutPubSub(t *testing.T) {
 	t.Parallel()
-	rule := strings.NewReplacer(" +info", "", " +publish", "", " +subscribe", "").
-		Replace(documentedRule(t))
+	rule := strings.NewReplacer(" +publish", "", " +subscribe", "").Replace(documentedRule(t))
 	f := onRealNodes(t, 3, redisproc.WithACL(rule))
-	var log logBuffer
-	a := f.open(redlock.Config{Addrs: f.asUser(), Logger: log.logger()})
-	b := f.open(redlock.Config{Addrs: f.asUser()})
-	f.exerciseAll(a, b)
-	const wantMsg = "the restart guard is off"
-	for _, n := range a.Nodes(t.Context()) {
-		if !n.GuardOff {
-			t.Errorf("node %s: the guard is reported as on", n.Node)
-		}
-		if len(n.Warnings) != 1 || !strings.Contains(n.Warnings[0], wantMsg) {
-			t.Errorf("node %s: warnings %q, want one that says %q", n.Node, n.Warnings, wantMsg)
-		}
-	}
-	if got := strings.Count(log.String(), wantMsg); got != 3 {
-		t.Errorf("the log says %d times that the guard is off, want once for each node:\n%s", got, &log)
-	}
+	f.exerciseAll(f.admitted(redlock.Config{Addrs: f.asUser()}),
+		f.open(redlock.Config{Addrs: f.asUser()}))
 }
 
 // A client that cannot get a vote logs that at startup, not only at its first lock.

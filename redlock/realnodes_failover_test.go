@@ -199,7 +199,7 @@ func TestRealFailBackOnTheSameConnection(t *testing.T) {
 func TestRealSentinel(t *testing.T) {
 	t.Parallel()
 	f := onPair(t, true)
-	f.ttl = 2 * realTTL // a stalled sentinel pauses for 30 s
+	f.ttl = 2 * realTTL             // a stalled sentinel pauses for 30 s
 	for _, server := range f.pair { // or an application's own client is refused
 		realclient.Do(t, server, "CONFIG", "SET", "min-replicas-to-write", 1)
 	}

@@ -1,6 +1,6 @@
 -- findkeys: reports which of the given keys exist. It writes nothing.
 --
--- KEYS  1 to 5 the keys
+-- KEYS  1 to 4 the keys
 --
 -- Reply: "+", and for each key the digit 1 if it exists, or 0.
 local reply = '+'

@@ -33,7 +33,7 @@ func TestParseLists(t *testing.T) {
 
 func TestParseFindKeysRejectsDamagedReplies(t *testing.T) {
 	t.Parallel()
-	for _, text := range []string{"", "+", "10010", "+1001", "+100100", "+10x10"} {
+	for _, text := range []string{"", "+", "1001", "+100", "+10010", "+10x1"} {
 		if got, err := ParseFindKeys(text); err == nil {
 			t.Errorf("%q: got %v, want an error", text, got)
 		}

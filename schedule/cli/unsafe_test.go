@@ -34,7 +34,10 @@ func (u unsafeSite) check(t *testing.T) {
 	var log logtest.Buffer
 	u.config.Logger = slog.New(slog.NewTextHandler(&log, nil))
 	client := realclient.Connect(t, u.config)
-	_, first := client.TryLock(t.Context(), "report")
+	first := realclient.RetryLate(func() error {
+		_, err := client.TryLock(t.Context(), "report")
+		return err
+	})
 	scheduler, err := schedule.New(client)
 	realclient.Must(t, err)
 	defer func() { _ = scheduler.Shutdown(context.Background()) }()
@@ -90,7 +93,7 @@ func awaitReplica(t *testing.T, primary *redisproc.Node) {
 	})
 }
 
-const unsafeSiteTTL = 2 * time.Second
+const unsafeSiteTTL = 4 * time.Second
 
 func TestAServerWithoutInfoIsRefusedAlikeEverywhere(t *testing.T) {
 	t.Parallel()

@@ -139,8 +139,8 @@ var nodeListCases = []testCase{
 		f.Data.Set(k.Node, "text", time.Hour)
 		f.Data.SetHash(k.Control, map[string]string{"a": "b"}, time.Hour)
 		got, err := script.ParseFindKeys(
-			f.text(Command(script.FindKeys, k.Node, k.Lock, k.Jobs, k.Control, k.Hash)))
-		if want := []bool{true, false, false, true, false}; err != nil || !slices.Equal(got, want) {
+			f.text(Command(script.FindKeys, k.Node, k.Lock, k.Jobs, k.Control)))
+		if want := []bool{true, false, false, true}; err != nil || !slices.Equal(got, want) {
 			f.Errorf("got %v, %v; want %v", got, err, want)
 		}
 	}},
