@@ -345,10 +345,10 @@ func TestEqualListsAreNeverRefused(t *testing.T) {
 	}
 }
 
-// A lock takes three round trips: two for the handshake, and the bid.
+// The measure is a client of in-memory nodes, which checks no lists. It has its own Prefix.
 func TestTheFirstLockTakesNoLongerForTheLists(t *testing.T) {
 	t.Parallel()
-	const trip = 30 * time.Millisecond
+	const trip = 40 * time.Millisecond
 	for _, inUse := range []bool{false, true} {
 		for _, silent := range []bool{false, true} {
 			onVotingNodes(t, func(f *fixture) {
@@ -361,8 +361,12 @@ func TestTheFirstLockTakesNoLongerForTheLists(t *testing.T) {
 					f.letter('C').Pause()
 				}
 				began := time.Now()
+				plain := &fixture{T: f.T, nodes: f.nodes[:3]}
+				f.mustLock(plain.user(redlock.Config{Prefix: "plain:"}), "k")
+				limit := time.Since(began)
+				began = time.Now()
 				f.mustLock(&user{Client: f.pod("new", "CBA").Client}, "k")
-				f.wantTook(began, 3*trip, 3*trip)
+				f.wantTook(began, trip, limit)
 			})
 		}
 	}

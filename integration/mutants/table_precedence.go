@@ -15,7 +15,7 @@ var precedenceMutants = []Mutant{
 		Name:    "later list: no time for a slower node",
 		Rule:    "the only shared node may be the slowest",
 		File:    "quorum/internal/nodelist/gate.go",
-		Old:     "w.nodes.MinorityWait/2",
+		Old:     "w.nodes.MinorityWait/8",
 		New:     "0",
 		Package: "./redlock",
 		Run:     "^TestTheFirstLockWaitsForASlowerSharedNode$",
