@@ -33,7 +33,8 @@ func TestScenariosHaveLegalHistories(t *testing.T) {
 			t.Parallel()
 			r := &recorder{fixture: newFixture(t, tc.nodes)}
 			r.admittedClient(redlock.Config{TTL: tc.ttl})
-			tc.scenario(r, redlock.Config{TTL: tc.ttl, NodeTimeout: tc.nodeTimeout})
+			// With this DriftFactor, a lock WithoutRenewal sends no extend that the scenario lacks.
+			tc.scenario(r, redlock.Config{TTL: tc.ttl, NodeTimeout: tc.nodeTimeout, DriftFactor: 0.01})
 			file := "scenario-" + strings.ReplaceAll(name, " ", "-")
 			result, htmlPath, err := r.history.check(file)
 			r.must(err)
