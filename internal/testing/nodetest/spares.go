@@ -53,7 +53,7 @@ var spareCases = []testCase{
 		f.release(owner, script.OtherOwner)
 		f.evict(f.keys.Lock)
 		f.release(rival, script.Done)
-		f.wantNoField("spare:"+f.keys.Lock)
+		f.wantNoField("spare:" + f.keys.Lock)
 		f.acquire(f.request(owner), script.Done)
 	}},
 	{"a client without spares leaves none of a used handle", func(f *fixture) {
