@@ -198,6 +198,29 @@ func TestNoDoWaitsForCutNodesAfterTheLastClose(t *testing.T) {
 	}
 }
 
+func TestALongDoAllWaitsForCutNodesOnlyOnceAfterClose(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		u := f.warmUser()
+		var names []string
+		for i := range 300 {
+			names = append(names, fmt.Sprint(i))
+		}
+		var returned time.Time
+		err := u.DoAll(f.Context(), names,
+			func(ctx context.Context, _ []*redlock.Lock) error {
+				u.cut(0)
+				go u.Close()
+				<-ctx.Done()
+				time.Sleep(time.Millisecond)
+				returned = time.Now()
+				return nil
+			})
+		f.wantErr(err, redlock.ErrClosed)
+		f.wantTook(returned, 0, 2*defaultTimeout)
+	})
+}
+
 func TestCloseKeepsANameForItsMinHold(t *testing.T) {
 	t.Parallel()
 	const hold = 5 * time.Second

@@ -53,6 +53,7 @@ func (d *drill) start(task func(context.Context) error) (stop func()) {
 	stop = sync.OnceFunc(func() {
 		_ = scheduler.Shutdown() // times out if a run hangs
 		d.must(client.Close())
+		d.nodes.Node(0).Cut(client) // the process ends
 	})
 	d.Cleanup(stop)
 	d.advance(time.Second)
