@@ -130,3 +130,16 @@ func TestARepeatedLoginIsBlankedBeforeGoRedisReadsIt(t *testing.T) {
 		}
 	}
 }
+
+// The operator stops the client's sentinel, and resets the others. The primary's connection lasts,
+// so go-redis looks for no other sentinel.
+func TestTheNumberOfServersComesFromAnotherSentinelIfOneIsGone(t *testing.T) {
+	t.Parallel()
+	node := groupAt(t, (&mockSentinel{id: "a", primary: "p", replicas: "0"}).start(t))
+	sentinels := node.group.sentinels
+	sentinels.addr, sentinels.servers = "127.0.0.1:0", 3
+	sentinels.readAt = time.Now().Add(-maxListAge)
+	if got, err := node.CountServers(t.Context()); got != 1 || err != nil {
+		t.Errorf("got %d, %v; want 1", got, err)
+	}
+}
