@@ -187,3 +187,25 @@ func TestAPromotedServerThatRestartsEmptyWaitsForTheOldPrimary(t *testing.T) {
 		})
 	}
 }
+
+// The operator follows the manual: the Redis replicas are gone, so the setting must go too.
+func TestAnOwnFailoverClientResumesWhenAnOperatorAdmitsTheLastServer(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		server := f.nodes[0]
+		server.ShowReplicas(2, 1)
+		client := f.processAt(ownFailover{server.Address()}, redlock.Config{}).Client
+		f.wantErr(client.Admit(f.Context()))
+		wantResumed(f.T, client)
+		server.ShowReplicas(0, 0)
+		triggerHealthCheck(server)
+		time.Sleep(time.Minute)
+		wantStopFor(f.T, client, "name the Sentinel group")
+		f.wantErr(f.processAt(newListedGroup(server, 3), redlock.Config{}).Admit(f.Context()))
+		wantResumed(f.T, client)
+		server.ShowReplicas(2, 0)
+		wantStopFor(f.T, client, "name the Sentinel group")
+		server.ShowReplicas(0, 0) // a partition, which the earlier admission does not cover
+		wantStopFor(f.T, client, "name the Sentinel group")
+	})
+}

@@ -129,6 +129,15 @@ var serverMutants = []Mutant{
 		Run:     "^TestAnOwnFailoverClientIsRefusedWhileNothingStopsAnOldPrimary$",
 	},
 	{
+		Name:    "unsafe server: an old admission ends a refusal",
+		Rule:    "only an operator who has lowered the recorded number confirms a removal",
+		File:    "quorum/internal/guard/listing.go",
+		Old:     "if !sawCount || state.Replicas > 0 {",
+		New:     "if _ = sawCount; state.Replicas > 0 {",
+		Package: "./redlock",
+		Run:     "^TestAnOwnFailoverClientResumesWhenAnOperatorAdmitsTheLastServer$",
+	},
+	{
 		Name:    "unsafe server: a primary without slots is ignored",
 		Rule:    "an empty server waits for a primary that it may have replaced",
 		File:    "quorum/internal/guard/listing.go",
