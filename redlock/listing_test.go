@@ -201,7 +201,9 @@ func TestAnOwnFailoverClientResumesWhenAnOperatorAdmitsTheLastServer(t *testing.
 		triggerHealthCheck(server)
 		time.Sleep(time.Minute)
 		wantStopFor(f.T, client, "name the Sentinel group")
-		f.wantErr(f.processAt(newListedGroup(server, 3), redlock.Config{}).Admit(f.Context()))
+		operator := f.processAt(newListedGroup(server, 3), redlock.Config{})
+		f.wantErr(operator.Admit(f.Context()))
+		f.wantErr(operator.Close()) // or it would count the servers that return
 		wantResumed(f.T, client)
 		server.ShowReplicas(2, 0)
 		wantStopFor(f.T, client, "name the Sentinel group")
