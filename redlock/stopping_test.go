@@ -121,6 +121,33 @@ func TestAnOutageDuringCloseLeavesTheKeysToTheWork(t *testing.T) {
 	})
 }
 
+func TestStoppingWorkKeepsItsKeysIfARenewalIsLost(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		a, b := f.warmUser(), f.warmUser()
+		startWork(a, "k", 15*time.Second)
+		began := time.Now()
+		f.wantErr(a.Close())
+		time.Sleep(100 * time.Millisecond)
+		a.cut(0)
+		time.Sleep(300 * time.Millisecond)
+		a.heal(0)
+		f.wantWonAfter(f.lockInBackground(b, "k"), began, 15*time.Second)
+	})
+}
+
+func TestCloseRepeatsAReleaseThatTheWorkHasGivenUp(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		a := f.warmUser()
+		startWork(a, "k", 0)
+		a.cut(0, 1, 2)
+		time.AfterFunc(6*time.Second, func() { a.heal(0, 1, 2) })
+		f.wantErr(a.Close())
+		f.wantErr(f.tryLock(f.warmUser(), "k"))
+	})
+}
+
 func TestStoppingWorkKeepsTheLimitsOfItsLock(t *testing.T) {
 	t.Parallel()
 	const limit = 5 * time.Second
