@@ -336,6 +336,24 @@ func TestLockerValidation(t *testing.T) {
 	})
 }
 
+// WithSpacing accepts a duration that WithMinHold refuses.
+func TestASpacingWithoutAUnitStopsNoJob(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		locker, err := schedule.NewLocker(newFleet(t, 1).Client("a", 0), schedule.WithSpacing(5))
+		if err != nil {
+			t.Fatal(err)
+		}
+		lock, err := locker.Lock(t.Context(), "j")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := lock.Unlock(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // An unbound Locker allows one run at a time. Even after a short run, it refuses runs until the
 // spacing has passed.
 func TestUnboundLocker(t *testing.T) {
