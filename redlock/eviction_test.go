@@ -1,6 +1,7 @@
 package redlock_test
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
@@ -116,6 +118,81 @@ func TestSparesFollowAPolicyThatChanges(t *testing.T) {
 		f.mustLock(f.connectedUser(), "k")
 		if got := f.spares(); got != 0 {
 			f.Errorf("got %d spares after the return to noeviction, want none", got)
+		}
+	})
+}
+
+// The client's last description of the server is the denial, which shows no policy.
+func TestAClientKeepsSparesAsSoonAsInfoIsAllowed(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		f.setPolicy("volatile-lru")
+		f.nodes[0].Refuse("NOPERM this user has no permissions to run the 'info' command", "info")
+		holder, rival := f.connectedUser(), f.connectedUser()
+		time.Sleep(2 * time.Second)
+		f.wantErr(f.tryLock(holder, "k"), redlock.ErrNoQuorum)
+		f.nodes[0].Refuse("")
+		time.Sleep(3 * time.Second)
+		f.mustLock(holder, "k")
+		f.evict()
+		f.wantErr(f.tryLock(rival, "k"), redlock.ErrHeld)
+	})
+}
+
+// The holder still keeps spares, and the operator's client has never seen an evicting policy.
+func TestFreeEndsALockAfterAReturnToNoeviction(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		f.setPolicy("volatile-lru")
+		l := f.mustLock(f.connectedUser(), "k")
+		f.setPolicy("")
+		operator := f.connectedUser()
+		time.Sleep(time.Second)
+		token, _ := f.nodes[0].Get("k")
+		freed, err := sealed.Open(operator.Client).Engine.Free(f.Context(), "k", token, 1)
+		if err != nil || !freed[0].Freed {
+			f.Fatalf("got %+v, %v; want a freed key", freed, err)
+		}
+		time.Sleep(redlock.DefaultTTL)
+		if l.Context().Err() == nil {
+			f.Error("the holder still has the lock")
+		}
+	})
+}
+
+func TestAnEvictionLetsNoLaterListGrantLocks(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		f.setPolicy("volatile-ttl")
+		fleet := f.pod("fleet", "A")
+		_, err := fleet.Lock(f.Context(), "k")
+		realclient.Must(f, err)
+		time.Sleep(35 * time.Second)
+		f.evict()
+		_, err = f.pod("later", "ABC").TryLock(f.Context(), "k")
+		if !errors.Is(err, redisnode.ErrOtherList) {
+			f.Errorf("got %v for a held lock, want the refusal of the later list", err)
+		}
+	})
+}
+
+// A backup of an unused node must not give its name to the servers that are restored from it.
+func TestTheNameOfAnUnusedNodeLapsesWithoutATTL(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		f.setPolicy("volatile-ttl")
+		use := func() string {
+			defer f.pod("fleet", "A").Close()
+			time.Sleep(35 * time.Second)
+			return f.letter('A').Hash(listsKey)["node"]
+		}
+		first := use()
+		if got := use(); got != first {
+			f.Errorf("got the name %q while the node is in use, want %q", got, first)
+		}
+		time.Sleep(time.Minute)
+		if got := use(); got == first {
+			f.Errorf("got the name %q again after a minute without clients", got)
 		}
 	})
 }

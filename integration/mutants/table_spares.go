@@ -218,4 +218,22 @@ var spareMutants = []Mutant{
 		Package: "./redlock",
 		Run:     "^(TestSparesFollowAPolicyThatChanges)$",
 	},
+	{
+		Name:    "spares: the lists keep their TTL",
+		Rule:    "an eviction hides no earlier list of nodes",
+		File:    "internal/script/lists.lua",
+		Old:     "if mayBeEvicted and",
+		New:     "if false and",
+		Package: "./redlock",
+		Run:     "^(TestAnEvictionLetsNoLaterListGrantLocks)$",
+	},
+	{
+		Name:    "spares: a name without a TTL stays",
+		Rule:    "an unused node forgets its name",
+		File:    "internal/script/lists.lua",
+		Old:     " or hasLapsed()",
+		New:     "",
+		Package: "./redlock",
+		Run:     "^(TestTheNameOfAnUnusedNodeLapsesWithoutATTL)$",
+	},
 }

@@ -14,6 +14,11 @@ var sweepText string
 // Sweep deletes the spares that have expired.
 var Sweep = newScript("sweep", sweepText, 1)
 
+// Free is Release for another client's lock, and takes ql:node as its third key. It deletes the
+// spare under any policy, because the holder still keeps one after a return to noeviction. Its next
+// renewal would restore the key.
+var Free = newScript(Release.Name, Release.WithSpares.Text, Release.Keys+1)
+
 // usesSpares gives a script that reads the variable spares its two texts. With one text, each call
 // would have to ask the node whether it keeps spares, and a server with noeviction would pay for
 // them.

@@ -12,3 +12,9 @@ func (b *Builder) NodeKey() any { return b.nodeKey }
 func (b *Builder) Sweep() *redisnode.Command {
 	return newCommand(script.Sweep, b.nodeKey.(string), b.nodeKey)
 }
+
+// Free returns the command that deletes a lock and its spare, if the lock has this owner token.
+func (b *Builder) Free(name, token string) *redisnode.Command {
+	key := b.Keys.Lock(name)
+	return newCommand(script.Free, key, key, b.Keys.Queue(name), b.nodeKey, token, "0", "")
+}

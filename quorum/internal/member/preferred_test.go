@@ -128,7 +128,7 @@ func TestHowLongARequestIsHeldBack(t *testing.T) {
 		const ms = time.Millisecond
 		g, m := newHeldBackMember()
 		m.sender.lastSent = 0
-		release := g.commands.Release(new(command.ReleaseBuffer), "k", "t", 0, command.NotifyWaiters)
+		release := g.commands.Release(new(command.ReleaseBuffer), "k", "t", 0, false)
 		commit := g.commands.Commit("", "", 0, command.CommitParams{})
 		for name, tc := range map[string]struct {
 			request Request
@@ -154,7 +154,7 @@ func TestRequestFlushedBeforeSubmitIsNotHeldBack(t *testing.T) {
 	g, m := newHeldBackMember()
 	s := &m.sender
 	s.lastSent, s.starting = time.Minute, true // so that nothing is sent
-	release := g.commands.Release(new(command.ReleaseBuffer), "k", "", 0, command.NotifyWaiters)
+	release := g.commands.Release(new(command.ReleaseBuffer), "k", "", 0, false)
 	r := &Request{command: release, deadline: time.Hour}
 	s.flush(r)
 	s.submit(r)
