@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -153,6 +154,30 @@ func TestHooksGetTheValuesOfALoneCaller(t *testing.T) {
 	defer hook.mu.Unlock()
 	if len(hook.spans) != 4 || hook.spans[nil] > 0 {
 		t.Errorf("got pipelines by span %v, want some for each of four calls, and no others", hook.spans)
+	}
+}
+
+// A test may close its miniredis as soon as New has returned. The usual fake of Sentinel panics if
+// it is asked after that.
+func TestTheListsAreNotCheckedOnATestServer(t *testing.T) {
+	t.Parallel()
+	mini := miniredis.RunT(t)
+	rdb := redis.NewClient(&redis.Options{Addr: mini.Addr()})
+	t.Cleanup(func() { rdb.Close() })
+	var sections atomic.Int32
+	mini.Server().SetPreHook(func(_ *server.Peer, command string, args ...string) bool {
+		if command == "INFO" && slices.Contains(args, "replication") {
+			sections.Add(1)
+		}
+		return false
+	})
+	c, err := newClient(t, redlock.Config{Redis: []redis.UniversalClient{rdb}, TTL: time.Minute,
+		NodeTimeout: 15 * time.Second})
+	wantErr(t, err)
+	_, err = c.TryLock(t.Context(), "report") // waits for any check of the lists that has begun
+	wantErr(t, err)
+	if n := sections.Load(); n != 1 {
+		t.Errorf("got %d requests for INFO replication, want only that of New", n)
 	}
 }
 
