@@ -107,9 +107,16 @@ func TestRealACL(t *testing.T) {
 	t.Parallel()
 	rule := documentedRule(t)
 	f := onRealNodes(t, 3, redisproc.WithACL(rule))
+	evicting := []int{0}
+	f.do(evicting, "CONFIG", "SET", "maxmemory-policy", "volatile-lru")
+	f.do(evicting, "CONFIG", "SET", "maxmemory", "1gb")
 	a := f.admitted(redlock.Config{Addrs: f.asUser()})
 	b := f.open(redlock.Config{Addrs: f.asUser()})
 	f.exerciseAll(a, b)
+	waitUntil(t, "the background checks have used the commands for an evicting server", func() bool {
+		stats := fmt.Sprint(f.do(evicting, "INFO", "commandstats"))
+		return strings.Contains(stats, "cmdstat_persist:") && strings.Contains(stats, "cmdstat_hscan:")
+	})
 	for _, n := range a.Nodes(t.Context()) {
 		if n.GuardOff || len(n.Warnings) > 0 || n.Version == "" {
 			t.Errorf("node %s: guard off: %v, version %q, warnings %q", n.Node, n.GuardOff, n.Version,
