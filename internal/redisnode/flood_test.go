@@ -105,6 +105,10 @@ func TestNoStateOfANodeCausesAFlood(t *testing.T) {
 				server := &oneThread{fault: state.reply}
 				withClient(t, server, open, func(c *redlock.Client, log *logtest.Buffer) {
 					tryLocks(c, period/2) // uses up the bursts
+					// A node that flaps only every few seconds needs longer to use up that of the log.
+					if len(log.Lines("node recovered")) > 0 {
+						tryLocks(c, 2*period)
+					}
 					server.made.Store(0)
 					logged := len(log.String())
 					tryLocks(c, period)
