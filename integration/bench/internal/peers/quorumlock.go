@@ -8,6 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -24,6 +25,9 @@ func OpenQuorumlock(configure func(*redlock.Config)) OpenFunc {
 		cfg := redlock.Config{Logger: slog.New(slog.DiscardHandler)}
 		if configure != nil {
 			configure(&cfg)
+		}
+		if err := forgetLists(ctx, addrs, cfg.Prefix); err != nil {
+			return nil, err
 		}
 		q := &Quorumlock{}
 		if dial == nil {
@@ -48,7 +52,10 @@ func OpenQuorumlock(configure func(*redlock.Config)) OpenFunc {
 // OwnClient returns quorumlock on go-redis clients with default options, as a service passes them.
 func OwnClient() Library { return Library{Name: "quorumlock, own client", Open: openOwnClient} }
 
-func openOwnClient(_ context.Context, addrs []string, dial Dialer) (_ Client, err error) {
+func openOwnClient(ctx context.Context, addrs []string, dial Dialer) (_ Client, err error) {
+	if err := forgetLists(ctx, addrs, ""); err != nil {
+		return nil, err
+	}
 	q, cfg := &Quorumlock{}, redlock.Config{Logger: slog.New(slog.DiscardHandler)}
 	for _, addr := range addrs {
 		client := redis.NewClient(&redis.Options{Addr: addr, Dialer: dial})
@@ -58,6 +65,16 @@ func openOwnClient(_ context.Context, addrs []string, dial Dialer) (_ Client, er
 		return nil, errors.Join(err, CloseAll(q.Redis))
 	}
 	return q, nil
+}
+
+// forgetLists deletes the recorded lists of nodes. The cases of a suite use one, three and five of
+// the same nodes, so each would otherwise wait until the list of the case before it has expired.
+func forgetLists(ctx context.Context, addrs []string, prefix string) (err error) {
+	for _, addr := range addrs {
+		node := redis.NewClient(&redis.Options{Addr: addr})
+		err = errors.Join(err, node.Del(ctx, prefix+keyspace.Lists).Err(), node.Close())
+	}
+	return err
 }
 
 // Lock implements Client.
