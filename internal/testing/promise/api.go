@@ -41,7 +41,7 @@ func API(dir string) ([]Symbol, error) {
 }
 
 // load imports the public packages from the go command's export data. It skips quorum, which is
-// public only for readers. The quorum.go files in testdata cover its usable part.
+// public only for readers.
 func load(dir string) ([]*types.Package, error) {
 	list := goCommand(dir, "list", "-export", "-deps", "-f",
 		"{{.ImportPath}} {{.Name}} {{.Export}}",

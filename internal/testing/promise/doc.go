@@ -13,7 +13,6 @@
 //
 //	node-1.rdb ...   the data that a crashed service left on three nodes
 //	record.json      what the tests need to know about that data
-//	quorum.go        optional, not generated: what a program could use of package quorum
 //
 // "make promise RELEASE=..." records a new release, and fails if a line would be lost.
 // testdata/program is a user's program, shared by all releases. Its main.go, built with the
