@@ -64,7 +64,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: a migration starts no quarantine",
 		Rule:    "ASK and TRYAGAIN restart the quarantine of the source",
-		File:    "quorum/internal/guard/run.go",
+		File:    "internal/guard/run.go",
 		Old:     "\treturn g.checkMigration(ctx, batch)\n",
 		New:     "\treturn nil\n",
 		Package: "./redlock",
@@ -73,7 +73,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: an admission names no server",
 		Rule:    "an admission goes only to the server whose INFO it quotes",
-		File:    "quorum/internal/guard/admission.go",
+		File:    "internal/guard/admission.go",
 		Old:     " OnlyAt: server,",
 		New:     "",
 		Package: "./redlock",
@@ -91,7 +91,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: the successor vouches for the old primary",
 		Rule:    "an admission of another dataset does not make a vote count",
-		File:    "quorum/internal/guard/run.go",
+		File:    "internal/guard/run.go",
 		Old:     "id != \"\" && id != g.lastID && !g.off",
 		New:     "id == \"never\"",
 		Package: "./redlock",
@@ -100,7 +100,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: removed replicas count forever",
 		Rule:    "the number of servers is lowered when the cluster lists no more",
-		File:    "quorum/internal/guard/admission.go",
+		File:    "internal/guard/admission.go",
 		Old:     "mode = modeLower",
 		New:     "mode = modeNormal",
 		Package: "./redlock",
@@ -109,7 +109,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: only a health check lowers the count",
 		Rule:    "the number of servers is lowered before the primary stops voting",
-		File:    "quorum/internal/guard/replicaset.go",
+		File:    "internal/guard/replicaset.go",
 		Old:     "isMinority && g.mayCheckMembers()",
 		New:     "isMinority && false",
 		Package: "./redlock",
@@ -118,7 +118,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: a replica that is down stops counting",
 		Rule:    "a replica counts while the cluster lists it",
-		File:    "quorum/internal/guard/replicaset.go",
+		File:    "internal/guard/replicaset.go",
 		Old:     " && members.Replicas <= state.Replicas",
 		New:     "",
 		Package: "./redlock",
@@ -127,7 +127,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: malformed CLUSTER NODES lists no replica",
 		Rule:    "a malformed reply to CLUSTER NODES lowers nothing",
-		File:    "quorum/internal/guard/replicaset.go",
+		File:    "internal/guard/replicaset.go",
 		Old:     "listsOnlyConnected := ok &&",
 		New:     "listsOnlyConnected := (ok || true) &&",
 		Package: "./redlock",
@@ -145,7 +145,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: a replaced primary is ignored",
 		Rule:    "another dataset's number stays while a primary has no slots",
-		File:    "quorum/internal/guard/replicaset.go",
+		File:    "internal/guard/replicaset.go",
 		Old:     "&& members.SlotlessPrimary",
 		New:     "&& false",
 		Package: "./redlock",
@@ -154,7 +154,7 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: a replica is remembered",
 		Rule:    "a server that was a replica is asked again",
-		File:    "quorum/internal/guard/handshake.go",
+		File:    "internal/guard/handshake.go",
 		Old:     "if g.info.isCurrent() {",
 		New:     "if s := g.info.cached(); s.refusal != nil {\nreturn info, s.refusal, nil\n} else if g.info.isCurrent() {",
 		Package: "./redlock",

@@ -14,7 +14,7 @@ var keyHookMutants = []Mutant{
 	{
 		Name:    "key hook: a vote counts beside a renamed key",
 		Rule:    "each guarded batch shows a hook that came after the probe",
-		File:    "quorum/internal/guard/keyhook.go",
+		File:    "internal/guard/keyhook.go",
 		Old:     "voidVotes(batch, refusal)",
 		New:     "_ = refusal",
 		Package: "./redlock",

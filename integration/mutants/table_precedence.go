@@ -14,7 +14,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: no time for a slower node",
 		Rule:    "the only shared node may be the slowest",
-		File:    "quorum/internal/nodelist/gate.go",
+		File:    "internal/nodelist/gate.go",
 		Old:     "w.nodes.MinorityWait/8",
 		New:     "0",
 		Package: "./redlock",
@@ -23,7 +23,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a replica waits for a silent node",
 		Rule:    "a client whose list is granting does not wait for a minority",
-		File:    "quorum/internal/nodelist/gate.go",
+		File:    "internal/nodelist/gate.go",
 		Old:     "r.compareAll()); s.grants() {",
 		New:     "r.compareAll()); s.grants() && false {",
 		Package: "./redlock",
@@ -32,7 +32,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a claim is not confirmed",
 		Rule:    "of two lists that start together, one waits",
-		File:    "quorum/internal/nodelist/watch.go",
+		File:    "internal/nodelist/watch.go",
 		Old:     "s = r.confirm(s, latest)",
 		New:     "s = r.confirm(s, latest[:0])",
 		Package: "./redlock",
@@ -68,7 +68,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: no quarantine after the wait",
 		Rule:    "the nodes of a later list lack the earlier list's ticks and locks",
-		File:    "quorum/internal/nodelist/watch.go",
+		File:    "internal/nodelist/watch.go",
 		Old:     "resumes := s.claims && inherited.waits()",
 		New:     "resumes := false",
 		Package: "./redlock",
@@ -77,7 +77,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: the quarantine hits nodes in use",
 		Rule:    "a client that resumes pauses no other list",
-		File:    "quorum/internal/nodelist/standing.go",
+		File:    "internal/nodelist/standing.go",
 		Old:     "unused &^= l.SharedNodes",
 		New:     "unused &^= 0",
 		Package: "./redlock",
@@ -86,7 +86,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: the wait ends with the record",
 		Rule:    "a restart of the shared node does not end the wait",
-		File:    "quorum/internal/nodelist/standing.go",
+		File:    "internal/nodelist/standing.go",
 		Old:     "s.until.After(r.began) || ",
 		New:     "",
 		Package: "./redlock",
@@ -95,7 +95,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a new client forgets the wait",
 		Rule:    "a list goes on waiting while its clients are replaced",
-		File:    "quorum/internal/nodelist/standing.go",
+		File:    "internal/nodelist/standing.go",
 		Old:     "until.After(s.until) {",
 		New:     "until.After(s.until) && false {",
 		Package: "./redlock",
@@ -104,7 +104,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a suspect list stops nobody",
 		Rule:    "a new client does not wait for proof that the other list is alive",
-		File:    "quorum/internal/nodelist/standing.go",
+		File:    "internal/nodelist/standing.go",
 		Old:     "(s.grants() && !l.Unsafe)",
 		New:     "!l.Unsafe",
 		Package: "./redlock",
@@ -113,7 +113,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a restarted node counts as another",
 		Rule:    "equal lists are never refused",
-		File:    "quorum/internal/nodelist/list.go",
+		File:    "internal/nodelist/list.go",
 		Old:     "(l.respelled || slices.Contains(l.Addrs, own.addr))",
 		New:     "slices.Contains(l.Addrs, own.addr)",
 		Package: "./redlock",
@@ -122,7 +122,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a rank outlasts any absence",
 		Rule:    "a replica that returns after a change does not stop the service",
-		File:    "quorum/internal/nodelist/watch.go",
+		File:    "internal/nodelist/watch.go",
 		Old:     "lapsed := now.Sub(w.repliedAt) > listLifetime",
 		New:     "lapsed := false",
 		Package: "./redlock",
@@ -131,7 +131,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: an outage ends the wait",
 		Rule:    "a record that expires in an outage does not show that its list has gone",
-		File:    "quorum/internal/nodelist/watch.go",
+		File:    "internal/nodelist/watch.go",
 		Old:     "w.wasCutOff() || ",
 		New:     "",
 		Package: "./redlock",
@@ -140,7 +140,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: an outage costs the service its rank",
 		Rule:    "a list that resumed while the shared nodes were down stays the later one",
-		File:    "quorum/internal/nodelist/standing.go",
+		File:    "internal/nodelist/standing.go",
 		Old:     "return standing{since: s.former}",
 		New:     "return s",
 		Package: "./redlock",
@@ -149,7 +149,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a replica that was away regains its rank",
 		Rule:    "only an outage of the shared nodes restores a rank",
-		File:    "quorum/internal/nodelist/standing.go",
+		File:    "internal/nodelist/standing.go",
 		Old:     "l.SharedNodes&inUse == 0",
 		New:     "l.SharedNodes&inUse >= 0",
 		Package: "./redlock",
@@ -158,7 +158,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: an earlier release stops the service",
 		Rule:    "a list without a rank stops only a list that does not grant yet",
-		File:    "quorum/internal/nodelist/standing.go",
+		File:    "internal/nodelist/standing.go",
 		Old:     "return !s.claims && !s.grants() //",
 		New:     "return true //",
 		Package: "./redlock",

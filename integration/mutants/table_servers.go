@@ -5,7 +5,7 @@ var serverMutants = []Mutant{
 	{
 		Name:    "unsafe server: a denial of INFO switches the guard off",
 		Rule:    "only a test server votes without INFO",
-		File:    "quorum/internal/guard/unsafe.go",
+		File:    "internal/guard/unsafe.go",
 		Old:     "!redisnode.IsTestServerReply(reply) || g.lastID != \"\"",
 		New:     "g.lastID != \"\"",
 		Package: "./redlock",
@@ -14,16 +14,16 @@ var serverMutants = []Mutant{
 	{
 		Name:    "unsafe server: a server without an ID votes",
 		Rule:    "a restart must show in INFO",
-		File:    "quorum/internal/guard/admission.go",
+		File:    "internal/guard/admission.go",
 		Old:     "case state.Identity == redisnode.NoIdentity:",
 		New:     "case false:",
-		Package: "./quorum/internal/guard",
+		Package: "./internal/guard",
 		Run:     "^TestAServerWhoseVotesShowNoIDIsRefused$",
 	},
 	{
 		Name:    "unsafe server: Garnet and Upstash vote",
 		Rule:    "a server that can grant a lock twice is refused",
-		File:    "quorum/internal/guard/serverinfo.go",
+		File:    "internal/guard/serverinfo.go",
 		Old:     "refusal = checkProduct(details)",
 		New:     "refusal = nil",
 		Package: "./redlock",
@@ -41,7 +41,7 @@ var serverMutants = []Mutant{
 	{
 		Name:    "unsafe server: an early Redis 6 is admitted below its minimum",
 		Rule:    "a quarantine starts only when min-replicas-to-write is met",
-		File:    "quorum/internal/guard/admission.go",
+		File:    "internal/guard/admission.go",
 		Old:     "case g.isBelowMinReplicas(state):",
 		New:     "case false:",
 		Package: "./redlock",
@@ -50,7 +50,7 @@ var serverMutants = []Mutant{
 	{
 		Name:    "unsafe server: an early Redis 6 votes below its minimum",
 		Rule:    "each vote needs min-replicas-to-write",
-		File:    "quorum/internal/guard/replicaset.go",
+		File:    "internal/guard/replicaset.go",
 		Old:     "if s.belowMin {",
 		New:     "if false {",
 		Package: "./redlock",
@@ -104,7 +104,7 @@ var serverMutants = []Mutant{
 	{
 		Name:    "unsafe server: a flush erases the number of servers",
 		Rule:    "a health check passes the counted servers",
-		File:    "quorum/internal/guard/listing.go",
+		File:    "internal/guard/listing.go",
 		Old:     "return counted, nil, nil",
 		New:     "return counted * 0, nil, nil",
 		Package: "./redlock",
@@ -113,7 +113,7 @@ var serverMutants = []Mutant{
 	{
 		Name:    "unsafe server: a client without the list votes",
 		Rule:    "a node that can fail over needs the list or min-replicas-to-write",
-		File:    "quorum/internal/guard/listing.go",
+		File:    "internal/guard/listing.go",
 		Old:     "if list.obstacle != nil && sawReplica {",
 		New:     "if false {",
 		Package: "./redlock",
@@ -122,7 +122,7 @@ var serverMutants = []Mutant{
 	{
 		Name:    "unsafe server: a Redis replica is forgotten",
 		Rule:    "a loss of data ends no refusal",
-		File:    "quorum/internal/guard/listing.go",
+		File:    "internal/guard/listing.go",
 		Old:     "g.sawReplica = g.sawReplica || state.Replicas > 0 || g.replicas.servers > 1",
 		New:     "g.sawReplica = state.Replicas > 0",
 		Package: "./redlock",
@@ -131,7 +131,7 @@ var serverMutants = []Mutant{
 	{
 		Name:    "unsafe server: an old admission ends a refusal",
 		Rule:    "only an operator who has lowered the recorded number confirms a removal",
-		File:    "quorum/internal/guard/listing.go",
+		File:    "internal/guard/listing.go",
 		Old:     "if !sawCount || state.Replicas > 0 {",
 		New:     "if _ = sawCount; state.Replicas > 0 {",
 		Package: "./redlock",
@@ -140,7 +140,7 @@ var serverMutants = []Mutant{
 	{
 		Name:    "unsafe server: a primary without slots is ignored",
 		Rule:    "an empty server waits for a primary that it may have replaced",
-		File:    "quorum/internal/guard/listing.go",
+		File:    "internal/guard/listing.go",
 		Old:     " || members.SlotlessPrimary",
 		New:     "",
 		Package: "./redlock",
@@ -149,7 +149,7 @@ var serverMutants = []Mutant{
 	{
 		Name:    "unsafe server: the old primary is forgotten",
 		Rule:    "an empty successor waits as after a failover",
-		File:    "quorum/internal/guard/failover.go",
+		File:    "internal/guard/failover.go",
 		Old:     "return g.lastID != id &&",
 		New:     "return false && g.lastID != id &&",
 		Package: "./redlock",

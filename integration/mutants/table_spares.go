@@ -176,7 +176,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: no sweep",
 		Rule:    "expired spares do not fill a node",
-		File:    "quorum/internal/guard/spares.go",
+		File:    "internal/guard/spares.go",
 		Old:     "g.settings.ReadOnly || !g.info",
 		New:     "true || !g.info",
 		Package: "./redlock",
@@ -185,7 +185,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a new client ignores them",
 		Rule:    "a client sees spares before its first INFO",
-		File:    "quorum/internal/guard/spares.go",
+		File:    "internal/guard/spares.go",
 		Old:     "w.mayEvict || !w.described",
 		New:     "w.mayEvict",
 		Package: "./redlock",
@@ -194,7 +194,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a failed INFO means noeviction",
 		Rule:    "a client that could not read the policy keeps spares",
-		File:    "quorum/internal/guard/spares.go",
+		File:    "internal/guard/spares.go",
 		Old:     "!w.described && err != nil",
 		New:     "false && err != nil",
 		Package: "./redlock",
@@ -212,7 +212,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: noeviction ends them at once",
 		Rule:    "a release deletes its spare after a change of the policy",
-		File:    "quorum/internal/guard/spares.go",
+		File:    "internal/guard/spares.go",
 		Old:     "w.mayEvict || details.MayEvict",
 		New:     "details.MayEvict",
 		Package: "./redlock",

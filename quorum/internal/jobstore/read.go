@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/member"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
 // ReadJob reads the newest ticks of a job, and older unfinished ticks, from every node. It blocks

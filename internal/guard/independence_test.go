@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumlock/quorumlock/internal/guard"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum/internal/guard"
 )
 
 func TestAFailingNodeRenewsNothingOnAServerThatAnotherHasTaken(t *testing.T) {

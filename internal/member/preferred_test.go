@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quorumlock/quorumlock/quorum/internal/command"
-	"github.com/quorumlock/quorumlock/quorum/internal/guard"
+	"github.com/quorumlock/quorumlock/internal/command"
+	"github.com/quorumlock/quorumlock/internal/guard"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 

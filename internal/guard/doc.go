@@ -60,7 +60,7 @@
 //
 // This command prints the tests that catch the mutants of a file, or of the whole package:
 //
-//	make mutants ARGS="-tests quorum/internal/guard/run.go"
+//	make mutants ARGS="-tests internal/guard/run.go"
 //
 // The package's own tests use a Guard directly, on nodes in memory. They cover rare cases: the
 // read-only client of the quorumlock command, Redis users without INFO, proxies and forks of Redis,

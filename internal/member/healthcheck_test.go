@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quorumlock/quorumlock/quorum/internal/guard"
+	"github.com/quorumlock/quorumlock/internal/guard"
 )
 
 // Nodes take different times to answer a health check. Their next checks still start together.

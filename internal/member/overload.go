@@ -3,8 +3,8 @@ package member
 import (
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/guard"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum/internal/guard"
 )
 
 // overload keeps the handshakes of a breaker from prolonging the overload of a node.

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quorumlock/quorumlock/quorum/internal/guard"
+	"github.com/quorumlock/quorumlock/internal/guard"
 )
 
 // A worker also runs the next task if that comes soon, and ends otherwise. The synctest bubble
