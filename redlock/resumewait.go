@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/member"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -40,7 +41,7 @@ func (c *Client) awaitSwap(
 		c.logQuarantineWait(name, left, o.reserved)
 		pause := min(left+rand.N(resumeSpread), patience, o.ttl/3, maxVoteCheckDelay)
 		if !clock.SleepUnless(ctx, pause, c.closing) {
-			swap.Err = cmp.Or(ctx.Err(), quorum.ErrStopped)
+			swap.Err = cmp.Or(ctx.Err(), member.ErrStopped)
 			return swap
 		}
 	}

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/quorumlock/quorumlock/internal/nodelist"
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // maxLists is how many unsafe lists of nodes the page shows.
@@ -57,7 +57,7 @@ func markJoining(nodes, joining []string) (marked []string) {
 	return marked
 }
 
-func unsafeHeadline(lists []quorum.NodeList) string {
+func unsafeHeadline(lists []nodelist.List) string {
 	clients := clientsOf(lists)
 	if len(clients) == 1 {
 		return "Unsafe: " + clients[0] + " has a different list of nodes"
@@ -66,7 +66,7 @@ func unsafeHeadline(lists []quorum.NodeList) string {
 }
 
 // clientsOf returns the clients that have recorded the lists, sorted and without duplicates.
-func clientsOf(lists []quorum.NodeList) (clients []string) {
+func clientsOf(lists []nodelist.List) (clients []string) {
 	for _, l := range lists {
 		clients = append(clients, clientOf(l))
 	}
@@ -75,4 +75,4 @@ func clientsOf(lists []quorum.NodeList) (clients []string) {
 }
 
 // clientOf never returns "". A list's texts are already escaped.
-func clientOf(l quorum.NodeList) string { return cmp.Or(l.Client, "an unknown client") }
+func clientOf(l nodelist.List) string { return cmp.Or(l.Client, "an unknown client") }

@@ -14,8 +14,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/internal/member"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -49,7 +49,7 @@ func Eventually(tb testing.TB, what string, try func() error) {
 // RetryLate retries a call that found no quorum because a node answered late, as happens on a busy
 // machine. It returns any other result immediately.
 func RetryLate(call func() error) error {
-	isLate := func(e *redlock.NodeError) bool { return quorum.NoAnswerInTime(e) }
+	isLate := func(e *redlock.NodeError) bool { return member.IsTimeout(e) }
 	for deadline := time.Now().Add(Patience); ; time.Sleep(20 * time.Millisecond) {
 		err := call()
 		round, _ := errors.AsType[*redlock.RoundError](err)

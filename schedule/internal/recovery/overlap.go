@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/command"
 	"github.com/quorumlock/quorumlock/internal/ledger"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/control"
 )
@@ -56,7 +56,7 @@ func (j *Job) overdueRuns(r ledger.Snapshot, now time.Time) (overdue []pastTick,
 			end = began.Add(j.MaxRunTime + j.access.MaxTTL)
 		}
 		// seen is when the run's replica must have polled the cancel record.
-		seen := time.UnixMilli(cancel.Expires).Add(control.PollInterval - quorum.ControlRetention)
+		seen := time.UnixMilli(cancel.Expires).Add(control.PollInterval - command.ControlTTL)
 		if cancel.Cancels(run.Token) && (end.IsZero() || seen.Before(end)) {
 			end = seen
 		}

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/command"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 var overlapFor20m = options{overlap: true, maxRunTime: 20 * time.Minute}
@@ -17,7 +17,7 @@ func TestCanceledRunWithoutATimeoutIsReported(t *testing.T) {
 		s.at("01:10")
 		r.scan().want()
 		r.writeControl(script.ControlCancel,
-			script.Control{Expires: time.Now().Add(quorum.ControlRetention).UnixMilli()})
+			script.Control{Expires: time.Now().Add(command.ControlTTL).UnixMilli()})
 		s.at("01:11")
 		r.scan().want("lost 01:00")
 	})
