@@ -3,17 +3,20 @@ package otelquorumlock_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/go-co-op/gocron/v2"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
 	"github.com/quorumlock/quorumlock/schedule/otelquorumlock"
 )
 
@@ -93,4 +96,56 @@ func TestWithoutErrorsASpanHasNoText(t *testing.T) {
 			}
 		}, otelquorumlock.WithoutErrors())
 	}
+}
+
+// A slowStore takes a second for each commit. It fails the first, and repeats the second.
+type slowStore struct {
+	*checkpointtest.Store
+	commits int
+}
+
+func (s *slowStore) Advance(
+	ctx context.Context, job string, from, to schedule.Checkpoint, work func(context.Context) error,
+) error {
+	err := s.Store.Advance(ctx, job, from, to, func(ctx context.Context) error {
+		err := work(ctx)
+		time.Sleep(time.Second)
+		if s.commits++; s.commits <= 2 {
+			return errors.New("a deferred constraint is violated")
+		}
+		return err
+	})
+	if err != nil && s.commits == 2 {
+		return s.Advance(ctx, job, from, to, work)
+	}
+	return err
+}
+
+func TestASpanIncludesTheCommit(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(f *fixture) {
+		s, err := schedule.New(f.client(), schedule.WithObserver(f.telemetry.Ticks()),
+			schedule.WithCheckpoints(&slowStore{Store: checkpointtest.New()}))
+		f.must(err)
+		_, err = s.Add("bill", gocron.DurationJob(time.Minute), f.telemetry.Run(takes(0, nil)),
+			schedule.WithExactlyOnce())
+		f.must(err)
+		s.Start()
+		f.advance(time.Minute)
+		f.must(s.Shutdown(context.Background()))
+		var got []string
+		for _, span := range f.spans.Ended() {
+			got = append(got, fmt.Sprintf("%s %v %s", span.Name(),
+				span.EndTime().Sub(span.StartTime()).Round(time.Second), span.Status().Description))
+		}
+		want := []string{
+			"claim bill 0s ", "tick bill 1s a deferred constraint is violated",
+			"claim bill 0s ",
+			"tick bill 1s schedule: the transaction did not commit, and the store repeats it",
+			"tick bill 1s ",
+		}
+		if !slices.Equal(got, want) {
+			f.Errorf("got the spans %q, want %q", got, want)
+		}
+	})
 }

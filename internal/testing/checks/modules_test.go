@@ -47,7 +47,8 @@ func TestTheChecksIncludeEachAdapterModule(t *testing.T) {
 // adapter, or even one of its tests, imports an internal package that has moved since.
 func TestAdapterModulesImportNoInternalPackageThatCanMove(t *testing.T) {
 	t.Parallel()
-	fixed := []string{"internal/keyspace", "schedule/internal/series"} // released adapters use them
+	// Released adapters use these, so they keep their paths.
+	fixed := []string{"internal/keyspace", "schedule/internal/series", "schedule/internal/txresult"}
 	for _, dir := range adapters(t) {
 		files, err := filepath.Glob(filepath.Join("..", "..", "..", dir, "*.go"))
 		if len(files) == 0 {
