@@ -139,9 +139,13 @@ func TestAServerThatFallsSilentDuringALoginIsLeft(t *testing.T) {
 		}
 		return ""
 	}
-	withClient(t, nil, through(a.dial), func(c *redlock.Client, _ *logtest.Buffer) {
-		time.Sleep(time.Second)
+	synctest.Test(t, func(t *testing.T) {
+		defer time.Sleep(2 * time.Minute) // let the goroutines of go-redis exit
+		// Without background checks, which can overlap, the client has exactly one connection.
+		c := clientOf(t, through(a.dial)(t, nil), redlock.Config{DisableRestartGuard: true})
+		defer c.Close()
 		untilGranted(c)
+		time.Sleep(time.Second)
 		armed.Store(true)
 		server.work(450 * time.Millisecond) // so that the client needs another connection
 		untilGranted(c)
