@@ -175,4 +175,13 @@ var recoveryMutants = []Mutant{
 		Run:     "^TestDeploys$",
 		Env:     moreSeeds,
 	},
+	{
+		Name:    "the span of unresolved ticks shrinks",
+		Rule:    "each unresolved tick is reported after a loss of data",
+		File:    "schedule/internal/recovery/state.go",
+		Old:     "s.last = clock.Later(s.last, at)",
+		New:     "s.last = at",
+		Package: "./schedule/internal/recovery",
+		Run:     "^TestTicksStayUnresolvedInWhicheverOrderTheyAreAdded$",
+	},
 }
