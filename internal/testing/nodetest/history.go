@@ -233,6 +233,15 @@ var historyCases = []testCase{
 			f.Errorf("got %d ticks, want at most 32", got)
 		}
 	}},
+	{"the result of a committed tick leaves pruning to the commits", func(f *fixture) {
+		fields := make(map[string]string)
+		for tick := 1000; tick < 1060; tick++ {
+			fields[fmt.Sprint("t", tick)] = "1 run x"
+		}
+		f.Data.SetHash(f.keys.Hash, fields, week)
+		f.writeResult(1059, failedRun("ql1:me/1", longToken), storedSchedule(8), script.Done)
+		f.wantRecord(1000, "1 run x")
+	}},
 	{"ticks are read by count and by scheduled time", func(f *fixture) {
 		fields := map[string]string{"low": "5", "token": "7",
 			"e4000": failedRun("ql1:me/1", 1).String()}
