@@ -12,7 +12,8 @@ import (
 // pausedJob is the job that the operator acts on.
 const pausedJob = "invoices"
 
-// leaveActions pauses a running job, reruns its first paused tick, and starts a manual run.
+// leaveActions pauses a running job, reruns its first paused tick, and starts a manual run. From
+// stored format 11 on, that also leaves the list of changes beside the control records.
 func leaveActions(ctx context.Context, client *redlock.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
