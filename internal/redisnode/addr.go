@@ -2,6 +2,7 @@ package redisnode
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"strconv"
@@ -11,6 +12,9 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
+
+// maxAddr is the length of an address, in bytes, at most. It has room for tokens as passwords.
+const maxAddr = 16 << 10
 
 // SameAddr reports whether two addresses name the same server, or the same Sentinel group. It
 // compares their normalized text and does not resolve host names.
@@ -67,6 +71,10 @@ func checkedName(addr string) (name string, err error) {
 // An error does not quote the address. In a form that is not understood, any part can be a
 // password. So can the whole, if a list was split at a comma in one.
 func parseAddr(addr string) (*redis.Options, string, error) {
+	if len(addr) > maxAddr {
+		return nil, "", fmt.Errorf("bad address: it has %d bytes; the limit is %d: write one"+
+			" host:port or one URL", len(addr), maxAddr)
+	}
 	if addr = normalize(addr); addr == "" {
 		return nil, "", errors.New("address is empty: check for an unset variable or a trailing comma")
 	}
@@ -82,7 +90,6 @@ func parseAddr(addr string) (*redis.Options, string, error) {
 		problem = problemBrackets
 	case strings.ContainsAny(addr, wideSeparators) && wideList.MatchString(addr):
 		problem = problemWideList
-	case !strings.ContainsAny(addr, "=/"): // the patterns below are slow on a huge text
 	case sentinelSetting.MatchString(addr):
 		problem = groupForm
 	case urlInList.MatchString(addr):

@@ -204,7 +204,10 @@ func TestAddrErrorsExplainConfigurationMistakes(t *testing.T) {
 		"redis://redis?passwd=1":                "unexpected option: passwd",
 		"user:secret@redis:6379":                "redis://user:password@host",
 		"secret@redis://redis":                  "redis://user:password@host",
-		strings.Repeat("a", 1<<20) + ":1":       "1048576 bytes",
+		strings.Repeat("a", 1<<10) + ":1":       "1024 bytes",
+
+		"redis://:" + strings.Repeat("secret", 1<<12) + "@redis":            "the limit is 16384",
+		"redis://s?master_name=m" + strings.Repeat("&addr=secret:1", 1<<11): "the limit is 16384",
 	} {
 		err := redisnode.CheckAddr(addr)
 		if text := fmt.Sprint(err); !strings.Contains(text, want) || len(text) > 600 ||
