@@ -69,8 +69,8 @@ func (j *lockedJob) hasSuccessor() bool {
 	return false
 }
 
-// keepEnded lets dismiss find a job whose context has ended, until release. The scheduler removes
-// such a OneTimeJob at once, so gocron does not report the program's own removal.
+// keepEnded lets dismiss and Shutdown find a job whose context has ended, until release. The
+// scheduler removes such a OneTimeJob at once, so gocron does not report the program's own removal.
 func (t *lockedTable) keepEnded(j *lockedJob) (release func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
