@@ -119,6 +119,23 @@ func TestDeletedRowWarnsUnlessItsOnlyOwedTickIsRunning(t *testing.T) {
 	}
 }
 
+// The row is deleted at minute 0.5. The replica finds out at minute 4, when it has a free slot.
+func TestDeletedRowDoesNotWarnOfTicksThatCameLater(t *testing.T) {
+	inBubble(t, func(s *service) {
+		s.options = []schedule.Option{schedule.WithConcurrency(1)}
+		s.define(s.added, "long", onceAt(0.5), takes(210*time.Second, nil))
+		s.define(s.rows, "bill", every(1), nil)
+		s.start(1)
+		until(0.5)
+		s.mu.Lock()
+		delete(s.rows, "bill")
+		s.mu.Unlock()
+		until(5)
+		s.wantCommits("bill")
+		s.wantLog(0, "row vanished")
+	})
+}
+
 func TestOnlyALongOrOldBacklogGetsOneWarning(t *testing.T) {
 	t.Parallel()
 	const day = 24 * 60
