@@ -48,9 +48,9 @@ func testConflict(f *fixture) {
 
 var settingsQueries = map[sqlcheckpoint.Dialect]string{
 	sqlcheckpoint.PostgreSQL: `SELECT string_agg(name || '=' || setting, ' ' ORDER BY name)
-		FROM pg_settings WHERE name LIKE '%timeout'`,
+		FROM pg_settings WHERE name LIKE '%timeout' OR name LIKE '%check_interval'`,
 	sqlcheckpoint.MySQL: `SELECT concat_ws(' ', @@autocommit, @@in_transaction, @@wait_timeout,
-		@@completion_type)`,
+		@@completion_type, @@max_statement_time)`,
 	sqlcheckpoint.SQLite: `SELECT count(*) FROM sqlite_temp_master`,
 }
 

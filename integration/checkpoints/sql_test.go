@@ -31,10 +31,12 @@ func testSmallPool(f *fixture) {
 }
 
 func testIsolation(f *fixture) {
-	for _, level := range []sql.IsolationLevel{
-		sql.LevelReadUncommitted, sql.LevelReadCommitted, sql.LevelRepeatableRead,
-		sql.LevelSerializable,
-	} {
+	levels := []sql.IsolationLevel{sql.LevelReadUncommitted, sql.LevelReadCommitted,
+		sql.LevelRepeatableRead, sql.LevelSerializable}
+	if f.dialect == sqlcheckpoint.PostgreSQL && f.library == 0 {
+		levels = append(levels, sql.LevelSnapshot)
+	}
+	for _, level := range levels {
 		f.Run(level.String(), func(t *testing.T) {
 			f := newFixture(t, f.server)
 			f.configure(sqlcheckpoint.Config{Dialect: f.dialect, Table: f.table, Isolation: level})

@@ -39,6 +39,53 @@ func testStricterTimeout(f *fixture) {
 	f.wantTakeover(time.Hour)
 }
 
+// startLongStatement starts a tick whose statement takes ten minutes, unless the server ends it. It
+// returns when the statement runs.
+func (f *fixture) startLongStatement(ctx context.Context, other *sql.DB) {
+	statement := "SELECT pg_sleep(600)"
+	running := "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+	if f.dialect == sqlcheckpoint.MySQL {
+		statement = "SELECT sum(sleep(1)) FROM seq_1_to_600"
+		running = "SELECT 1 FROM information_schema.processlist WHERE state = 'User sleep'"
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		f.wantError(f.store.Advance(ctx, "job", point(1), point(2), func(ctx context.Context) error {
+			_, err := jobTx(ctx).ExecContext(ctx, statement)
+			return err
+		}), "")
+	}()
+	f.Cleanup(func() { <-done })
+	eventually(f.T, func() error {
+		select {
+		case <-done: // on a busy machine, a timeout can come before the first look
+			return nil
+		default:
+			return other.QueryRow(running).Scan(new(int))
+		}
+	})
+}
+
+func testFrozenStatement(f *fixture) {
+	peer := f.peer()
+	f.startLongStatement(frozenContext{f.Context(), 2 * time.Second}, peer.db)
+	eventually(f.T, func() error { return peer.advance("job", f.write) })
+}
+
+// The replica's socket closes, and its driver cannot ask the server to cancel the statement.
+func testDeadStatement(f *fixture) {
+	if runtime.GOOS != "linux" {
+		missing.Skip(f, "the store sets client_connection_check_interval only on Linux")
+	}
+	peer, r := f.peer(), startRelay(f, f.server)
+	f.url = r.url
+	f.limit(1)
+	f.startLongStatement(f.Context(), peer.db)
+	r.close()
+	eventually(f.T, func() error { return peer.advance("job", f.write) })
+}
+
 func testFrozenReader(f *fixture) {
 	if runtime.GOOS != "linux" {
 		missing.Skip(f, "tcp_user_timeout needs Linux")
@@ -84,18 +131,7 @@ func testSilentConnection(f *fixture) {
 func testSlowQuery(f *fixture) {
 	ctx, cancel := context.WithCancel(f.ctx)
 	defer cancel()
-	done, peer := make(chan error, 1), f.peer()
-	go func() {
-		done <- peer.store.Advance(ctx, "job", point(1), point(2), func(ctx context.Context) error {
-			_, err := jobTx(ctx).ExecContext(ctx, "SELECT pg_sleep(600)")
-			return err
-		})
-	}()
-	eventually(f.T, func() error {
-		const sleeping = "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
-		return f.db.QueryRow(sleeping).Scan(new(int))
-	})
+	f.peer().startLongStatement(ctx, f.db)
 	cancel()
-	f.wantError(<-done, "")
 	eventually(f.T, func() error { return f.advance("job", f.write) })
 }

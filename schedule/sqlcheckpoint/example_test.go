@@ -29,7 +29,7 @@ func Example() {
 	db.SetConnMaxLifetime(30 * time.Second) // leave a read-only server after a failover
 	store := must(sqlcheckpoint.New(db, sqlcheckpoint.Config{Dialect: sqlcheckpoint.PostgreSQL}))
 	if err := store.CreateTable(ctx); err != nil {
-		log.Fatal(err)
+		log.Print(err) // do not exit: ticks wait until the database answers
 	}
 
 	client := must(redlock.New(redlock.Config{

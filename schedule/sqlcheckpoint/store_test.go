@@ -46,6 +46,22 @@ func TestNewChecksBegin(t *testing.T) {
 	}
 }
 
+func TestNewRefusesIsolationLevelsThatTheDatabaseLacks(t *testing.T) {
+	t.Parallel()
+	for dialect, lacks := range map[Dialect][]sql.IsolationLevel{
+		PostgreSQL: {sql.LevelWriteCommitted, sql.LevelLinearizable},
+		MySQL:      {sql.LevelWriteCommitted, sql.LevelSnapshot, sql.LevelLinearizable},
+		SQLite:     nil,
+	} {
+		for level := range sql.LevelLinearizable + 1 {
+			_, err := New(new(sql.DB), Config{Dialect: dialect, Isolation: level})
+			if want := slices.Contains(lacks, level); errors.Is(err, redlock.ErrInvalid) != want {
+				t.Errorf("%s, %v: got %v, want a refusal: %t", dialects[dialect].name, level, err, want)
+			}
+		}
+	}
+}
+
 func TestNewRejectsOddTableNames(t *testing.T) {
 	t.Parallel()
 	for _, table := range []string{
