@@ -3,7 +3,6 @@ package guides
 import (
 	"context"
 	"errors"
-	"net/http"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -17,11 +16,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/checkpointtest"
 )
 
-// This function is only compiled. The page's code that needs an SQL driver is in
-// integration/examples and integration/checkpoints.
-func _(request *http.Request, tick schedule.Tick, customerID string) {
-	request.Header.Set("Idempotency-Key", tick.Key()+"/"+customerID)
-}
+// The page's code that needs an SQL driver is in integration/examples and integration/checkpoints.
 
 func TestAnOutageOfTheDatabaseOnlyDelaysTicks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -30,8 +29,7 @@ func TestLivesOfARow(t *testing.T) {
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { // one at a time: they share the tables
 			synctest.Test(t, func(t *testing.T) {
-				tables, _, _ := strings.Cut(guideSQL(t, "Bill each customer")[0], "INSERT")
-				tables += "CREATE TABLE periods (since timestamptz, until timestamptz)"
+				tables := guideTables(t) + "CREATE TABLE periods (since timestamptz, until timestamptz)"
 				l := &life{shop: newShop(t, database, tables), name: firstName}
 				defer l.close()
 				story := drawStory(seed, time.Now())
@@ -58,8 +56,7 @@ const (
 	rename     act = "rename"
 	trigger    act = "trigger"
 	skip       act = "skip"
-	correct    act = "correct the last two invoices"
-	leave      act = "write the final invoice, and delete the row"
+	use        act = "use the service"
 
 	breakJob      act = "break the job"
 	fixJob        act = "fix the job"
@@ -97,7 +94,7 @@ func drawStory(seed uint64, start time.Time) (story []event) {
 		if n == createAfter {
 			add([]act{signUp, beginTrial, backdate}[r.IntN(3)])
 			choices = append(choices, suspend, suspend, suspend, suspend, reschedule, reschedule,
-				trigger, raiseSince, rename, skip, correct)
+				trigger, raiseSince, rename, skip, use, use, use)
 		}
 		switch what := choices[r.IntN(len(choices))]; {
 		case slices.Contains(open, what):
@@ -115,9 +112,7 @@ func drawStory(seed uint64, start time.Time) (story []event) {
 	if !slices.Contains(open, suspend) {
 		add(suspend)
 	}
-	if r.IntN(3) == 0 {
-		add(leave)
-	}
+	add(use) // a record that arrives after the customer has left
 	for _, what := range open {
 		if what != suspend {
 			add(ends[what])
@@ -152,7 +147,7 @@ type life struct {
 	name              string
 	created, paidFrom time.Time
 	enabled           []span
-	edits             int
+	edits, units      int
 	mayHaveGap        bool // in its periods
 }
 
@@ -164,7 +159,7 @@ func (l *life) play(story []event) {
 		l.applyToCustomer(e.what)
 		l.applyToService(e.what)
 	}
-	time.Sleep(45 * time.Minute) // the longest interval, and the longest backoff
+	time.Sleep(70 * time.Minute) // a trial, the longest interval, and the longest backoff
 	l.close()
 }
 
@@ -175,6 +170,7 @@ func (l *life) judge() {
 	if got, want := l.billed(l.name), join(l.enabled); !slices.Equal(got, want) {
 		l.Errorf("billed %v, want %v", got, want)
 	}
+	l.wantCount(l.units, billedUnits)
 	periods := l.spans("TABLE periods")
 	end := l.created
 	// The first period starts 1 ms early if Since is a scheduled time, or 1 ms after one.
@@ -239,13 +235,10 @@ func (l *life) applyToCustomer(what act) {
 		l.name += "+"
 		l.run("UPDATE customers SET job = $1", l.name)
 		l.run("UPDATE invoices SET job = $1", l.name)
-	case correct:
-		l.run(`UPDATE customers SET billed_until = least(billed_until,
-				(SELECT min(since) FROM (SELECT since FROM invoices ORDER BY since DESC LIMIT 2) last));
-			DELETE FROM invoices WHERE since >= (SELECT billed_until FROM customers)`)
-	case leave:
-		l.run(l.invoice, l.name, now)
-		l.run("DELETE FROM customers")
+		l.run("UPDATE usage SET job = $1", l.name)
+	case use:
+		l.use(l.name, 2*billTakes)
+		l.units++
 	}
 }
 

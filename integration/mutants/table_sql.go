@@ -74,4 +74,22 @@ var sqlMutants = []Mutant{
 		Package: "./integration/checkpoints",
 		Run:     "^TestStores$/MariaDB.sqlx/unchanged",
 	},
+	{
+		Name:    "the SQL store follows a job's search_path",
+		Rule:    "a store keeps the table that its first query finds",
+		File:    "schedule/sqlcheckpoint/table.go",
+		Old:     `new(schema+"."+s.table)`,
+		New:     `new(s.table)`,
+		Package: "./integration/checkpoints",
+		Run:     "^TestStores$/PostgreSQL/tenant",
+	},
+	{
+		Name:    "a repeated transaction needs no slot",
+		Rule:    "a tick that has given up its slot queues for another",
+		File:    "schedule/internal/once/pause.go",
+		Old:     `if !place.Granted() {`,
+		New:     `if false {`,
+		Package: "./schedule/internal/once",
+		Run:     "^TestATickGivesUpItsSlotWhileTheStorePauses$",
+	},
 }

@@ -26,15 +26,18 @@ func main() {
 	db := must(sql.Open("pgx", os.Getenv("DATABASE_URL")))
 	db.SetMaxIdleConns(10)                  // the default of 2 makes bursts of ticks reconnect
 	db.SetConnMaxLifetime(30 * time.Second) // leave a read-only server after a failover
-	must(db.Exec(`SELECT pg_advisory_xact_lock(1); -- replicas may start at the same time
-		CREATE TABLE IF NOT EXISTS invoices (job text, since timestamptz, until timestamptz)`))
+	_, err := db.Exec(`SELECT pg_advisory_xact_lock(1); -- replicas may start at the same time
+		CREATE TABLE IF NOT EXISTS invoices (job text, since timestamptz, until timestamptz)`)
+	if err != nil {
+		log.Print(err)
+	}
 
 	addrs := []string{"127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"}
 	client := must(redlock.New(redlock.Config{Addrs: addrs, Prefix: "shop:"}))
 	defer client.Close()
 	store := must(sqlcheckpoint.New(db, sqlcheckpoint.Config{Dialect: sqlcheckpoint.PostgreSQL}))
 	if err := store.CreateTable(context.Background()); err != nil {
-		log.Fatal(err)
+		log.Print(err) // do not exit: ticks wait until the database answers
 	}
 	scheduler := must(schedule.New(client, schedule.WithCheckpoints(store)))
 	must(scheduler.Add("bill", gocron.DurationJob(10*time.Second), bill, schedule.WithExactlyOnce()))
