@@ -35,13 +35,6 @@ func (r Snapshot) ScheduleSince(description string) time.Time {
 	}))
 }
 
-// HasSchedule reports whether any node has a stored schedule for the job.
-func (r Snapshot) HasSchedule() bool {
-	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
-		return j != nil && j.ScheduleSince > 0
-	})
-}
-
 // WasScheduled reports whether the job had a tick at the given time, in ms, that may still need to
 // run. A replica that starts at 08:00:05 asks this about the tick of 08:00. That tick must not run
 // if the job or its schedule is new in this deploy. All of the following must hold:

@@ -3,7 +3,7 @@
 --
 -- The nodes store the conflict, because with fifty replicas against one, most never see the other
 -- schedule. It depends on how long both sides have had their schedules, so that a series of deploys
--- does not look like one. An unbound Locker stores no schedule, and so causes no conflict.
+-- does not look like one.
 --
 -- It uses two fields of the job's hash, which earlier versions ignore. Times are in ms.
 --   writer    who replaced the schedule last: when; for how long that replica had had the job; the

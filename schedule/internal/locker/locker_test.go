@@ -3,6 +3,7 @@ package locker_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -17,7 +18,6 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/internal/backend"
-	"github.com/quorumlock/quorumlock/schedule/internal/fleettest"
 	"github.com/quorumlock/quorumlock/schedule/internal/lockertest"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
@@ -26,7 +26,7 @@ import (
 // bubble.
 const drainTime = 500 * time.Millisecond
 
-func TestBoundLockerRunsEachTickOnce(t *testing.T) {
+func TestLockerRunsEachTickOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 5)
@@ -34,9 +34,8 @@ func TestBoundLockerRunsEachTickOnce(t *testing.T) {
 		for _, name := range lockertest.Names(3) {
 			p := f.Replica(name)
 			p.Job("early", lockertest.EverySecond(), time.Second, time.Millisecond)
-			p.Bind()
 			p.Start()
-			p.Job("late", lockertest.EverySecond(), time.Second, 0) // discovered at its first Lock
+			p.Job("late", lockertest.EverySecond(), time.Second, 0)
 			all = append(all, p)
 		}
 		time.Sleep(time.Minute + drainTime)
@@ -66,7 +65,6 @@ func TestIntervalsThatStartApart(t *testing.T) {
 		for _, name := range lockertest.Names(3) {
 			p := f.Replica(name)
 			jobs = append(jobs, p.Job("job", gocron.DurationJob(5*time.Second), 5*time.Second, 0))
-			p.Bind()
 			p.Start()
 			all = append(all, p)
 			time.Sleep(1300 * time.Millisecond)
@@ -97,7 +95,6 @@ func TestSingletonModeQueuedRuns(t *testing.T) {
 				p := f.Replica(name)
 				p.Job("job", lockertest.EverySecond(), time.Second, 2500*time.Millisecond,
 					gocron.WithSingletonMode(mode), gocron.WithLimitedRuns(1000))
-				p.Bind()
 				p.Start()
 				all = append(all, p)
 			}
@@ -132,7 +129,6 @@ func TestUpdatedJobs(t *testing.T) {
 		for _, name := range lockertest.Names(3) {
 			p := f.Replica(name)
 			jobs = append(jobs, p.Job("job", gocron.CronJob("@hourly", false), interval, 0))
-			p.Bind()
 			p.Start()
 			all = append(all, p)
 		}
@@ -191,7 +187,6 @@ func TestLimitedRuns(t *testing.T) {
 			}), gocron.WithName("job"), gocron.WithLimitedRuns(1)); err != nil {
 				t.Fatal(err)
 			}
-			p.Bind()
 			p.Start()
 			all = append(all, p)
 		}
@@ -206,210 +201,6 @@ func TestLimitedRuns(t *testing.T) {
 	})
 }
 
-// gocron's RunNow has no scheduled time, so the Locker refuses the run and consumes no tick.
-func TestRunNowOfPlainGocron(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, 3)
-		p := f.Replica("a")
-		j := p.Job("job", lockertest.EverySecond(), time.Second, 0)
-		p.Bind()
-		p.Start()
-		for range 20 {
-			time.Sleep(370 * time.Millisecond)
-			if err := j.RunNow(); err != nil {
-				t.Error(err)
-			}
-		}
-		time.Sleep(drainTime)
-		ended := time.Now()
-		p.Stop()
-		f.Record.Once(t)
-		f.Record.All(t, "job", ticktest.Every(time.Second, f.Began, ended))
-		if n := p.Refusals(redlock.ErrInvalid); n < 15 {
-			t.Errorf("%d of 20 were refused as unscheduled: %v", n, p.Refused())
-		}
-	})
-}
-
-func TestBindValidation(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, 3)
-		p := f.Replica("a")
-		twice := p.Job("twice", lockertest.EverySecond(), time.Second, 0)
-		p.Job("twice", lockertest.EverySecond(), time.Second, 0)
-		random := p.Job("random", gocron.DurationRandomJob(time.Second, 2*time.Second), time.Second, 0)
-		short := p.Job("short", gocron.DurationJob(50*time.Millisecond), time.Second, 0)
-		near := p.Job("near", gocron.OneTimeJob(gocron.OneTimeJobStartDateTimes(
-			time.Now().Add(time.Hour), time.Now().Add(time.Hour+20*time.Millisecond))), time.Second, 0)
-		err := p.Locker.Bind(p)
-		for _, name := range []string{"twice", "random", "short", "near"} {
-			if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), name) {
-				t.Errorf("Bind: got %v, want one that names %q", err, name)
-			}
-		}
-		if err := p.Locker.Bind(nil); !errors.Is(err, redlock.ErrInvalid) {
-			t.Errorf("Bind(nil): got %v", err)
-		}
-		for _, j := range []gocron.Job{twice, random, short, near} {
-			_ = p.RemoveJob(j.ID())
-		}
-		p.Bind()
-		if err := p.Locker.Bind(p); !errors.Is(err, redlock.ErrInvalid) {
-			t.Errorf("Bind again: got %v", err)
-		}
-		// After Bind, Lock rejects the duplicate name within 50 ms.
-		p.Job("twice", lockertest.EverySecond(), time.Second, 0)
-		p.Start()
-		time.Sleep(50*time.Millisecond + 2*time.Second + drainTime)
-		if n := p.Refusals(redlock.ErrInvalid); n < 2 {
-			t.Errorf("%d refusals of a name that two jobs share: %v", n, p.Refused())
-		}
-		p.Stop()
-	})
-}
-
-// gocron silently drops a run that the locker refuses. The Locker warns about a job that never runs
-// because its name is a duplicate, but not about a job that another replica runs.
-func TestLockerWarnsOfJobsThatCannotRun(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, 3)
-		var text logtest.Buffer
-		p, other := f.ReplicaOn(f.clientWithWarnings("a", &text), "a"), f.Replica("b")
-		for _, p := range []*lockertest.Replica{p, other} {
-			p.Bind()
-			p.Job("fine", lockertest.EverySecond(), time.Second, 0)
-			p.Start()
-		}
-		time.Sleep(3*time.Second + drainTime)
-		if len(text.String()) > 0 {
-			t.Errorf("logged for healthy jobs: %s", text.String())
-		}
-		p.Job("twice", lockertest.EverySecond(), time.Second, 0)
-		p.Job("twice", lockertest.EverySecond(), time.Second, 0)
-		time.Sleep(time.Second)
-		p.Stop()
-		other.Stop()
-		if got := text.String(); !strings.Contains(got, "level=WARN") ||
-			!strings.Contains(got, "two jobs share this name") || strings.Contains(got, "fine") {
-			t.Errorf("logged: %s", got)
-		}
-	})
-}
-
-func TestLockerValidation(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, 3)
-		p := f.Replica("a")
-		ended, cancel := context.WithCancel(t.Context())
-		cancel()
-		var none context.Context
-		for name, lock := range map[string]func() (gocron.Lock, error){
-			"no context": func() (gocron.Lock, error) { return p.Locker.Lock(none, "j") },
-			"no name":    func() (gocron.Lock, error) { return p.Locker.Lock(t.Context(), "") },
-		} {
-			if _, err := lock(); !errors.Is(err, redlock.ErrInvalid) {
-				t.Errorf("%s: got %v, want ErrInvalid", name, err)
-			}
-		}
-		if _, err := p.Locker.Lock(ended, "j"); !errors.Is(err, context.Canceled) {
-			t.Errorf("a context that has ended: got %v", err)
-		}
-		p.Bind()
-		if _, err := p.Locker.Lock(t.Context(), "j"); !errors.Is(err, redlock.ErrInvalid) {
-			t.Errorf("no such job: got %v", err)
-		}
-		p.Stop()
-		for _, opt := range []schedule.LockerOption{nil, schedule.WithGrace(0), schedule.WithGrace(1),
-			schedule.WithSpacing(-1),
-			schedule.WithSpacing(time.Hour)} {
-			if _, err := schedule.NewLocker(f.Client("b", 0), opt); !errors.Is(err, redlock.ErrInvalid) {
-				t.Errorf("NewLocker: got %v", err)
-			}
-		}
-		if _, err := schedule.NewLocker(nil); !errors.Is(err, redlock.ErrInvalid) {
-			t.Errorf("NewLocker: got %v", err)
-		}
-	})
-}
-
-// WithSpacing accepts a duration that WithMinHold refuses.
-func TestASpacingWithoutAUnitStopsNoJob(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		locker, err := schedule.NewLocker(newFleet(t, 1).Client("a", 0), schedule.WithSpacing(5))
-		if err != nil {
-			t.Fatal(err)
-		}
-		lock, err := locker.Lock(t.Context(), "j")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := lock.Unlock(t.Context()); err != nil {
-			t.Error(err)
-		}
-	})
-}
-
-// An unbound Locker allows one run at a time. Even after a short run, it refuses runs until the
-// spacing has passed.
-func TestUnboundLocker(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, 3)
-		var all []*lockertest.Replica
-		for i, name := range lockertest.Names(3) {
-			p := f.Replica(name)
-			p.Job("job", lockertest.EverySecond(), time.Second, time.Duration(i)*time.Millisecond)
-			p.Start()
-			all = append(all, p)
-		}
-		time.Sleep(30*time.Second + drainTime)
-		for _, p := range all {
-			p.Stop()
-		}
-		f.Record.Once(t)
-		f.Record.All(t, "job", f.Due(time.Second))
-		for _, p := range all {
-			for _, err := range p.Refused() {
-				fleettest.WantIs(t, err, takenErrors, redlock.ErrNoQuorum)
-			}
-		}
-	})
-}
-
-// If a replica dies during its run, the next tick waits until its lock has expired, and no longer.
-func TestReplicasThatDie(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, 3)
-		c := f.Client("dead", 0)
-		l, err := schedule.NewLocker(c)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := l.Lock(t.Context(), "job"); err != nil {
-			t.Fatal(err)
-		}
-		for _, n := range f.Nodes.Nodes() {
-			n.Cut(c)
-		}
-		p := f.Replica("a")
-		p.Job("job", lockertest.EverySecond(), time.Second, 0)
-		p.Bind()
-		p.Start()
-		time.Sleep(20*time.Second + drainTime)
-		p.Stop()
-		runs := f.Record.Runs("job")
-		if len(runs) < 9 || runs[0].Began.Sub(f.Began) > 12*time.Second {
-			t.Errorf("%d runs: %v", len(runs), runs)
-		}
-	})
-}
-
 // A Locker uses the local clock. If that clock is ahead by more than the job's interval, the
 // replica wins no tick. Other replicas, if there are any, run all ticks.
 func TestLockerWarnsOfAClockThatIsAhead(t *testing.T) {
@@ -420,7 +211,6 @@ func TestLockerWarnsOfAClockThatIsAhead(t *testing.T) {
 		p := f.ReplicaOn(f.clientWithWarnings("a", log), "a")
 		f.Nodes.StepClock(p.Client, 3*time.Second)
 		p.Job("job", lockertest.EverySecond(), time.Second, 0)
-		p.Bind()
 		p.Start()
 		time.Sleep(30*time.Second + drainTime)
 		p.Stop()
@@ -428,6 +218,78 @@ func TestLockerWarnsOfAClockThatIsAhead(t *testing.T) {
 			!strings.Contains(got[0], "too early") {
 			t.Errorf("%d ticks were refused, and it logged %q, want one line with the cause",
 				p.Refusals(schedule.ErrTickTooEarly), got)
+		}
+	})
+}
+
+func TestALockerLogsAnUnconfirmedResult(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		log := new(logtest.Buffer)
+		p := f.Started(f.clientWithWarnings("a", log), lockertest.EveryMinute())
+		f.CutBetween(1.15, 1.5, p.Client)
+		p.Stop()
+		if len(log.Lines("job=job at=2000-01-01T00:01:00.000Z result=succeeded")) != 1 {
+			f.Errorf("got %s, want one line with the result", log)
+		}
+	})
+}
+
+func TestNewLockerRejectsInvalidArguments(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		c := f.Client("a", 0)
+		for name, opt := range map[string]schedule.LockerOption{
+			"is nil": nil, "WithGrace(0s)": schedule.WithGrace(0), "WithGrace(1ns)": schedule.WithGrace(1),
+		} {
+			_, err := schedule.NewLocker(c, opt)
+			if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), name) {
+				f.Errorf("got %v, want ErrInvalid with %q", err, name)
+			}
+		}
+		if _, err := schedule.NewLocker(nil); !errors.Is(err, redlock.ErrInvalid) {
+			f.Errorf("without a client: got %v, want ErrInvalid", err)
+		}
+	})
+}
+
+func TestNewJobRejectsTicksThatReplicasCannotTellApart(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.Replica("a")
+		defer p.Stop()
+		p.Job("twice", lockertest.EverySecond(), time.Second, 0)
+		soon := time.Now().Add(time.Hour)
+		near := gocron.OneTimeJobStartDateTimes(soon, soon.Add(20*time.Millisecond))
+		for name, when := range map[string]gocron.JobDefinition{
+			"twice":  lockertest.EverySecond(),
+			"random": gocron.DurationRandomJob(time.Second, 2*time.Second),
+			"short":  gocron.DurationJob(50 * time.Millisecond),
+			"near":   gocron.OneTimeJob(near),
+		} {
+			_, err := p.NewJob(when, gocron.NewTask(func() {}), gocron.WithName(name))
+			if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), name) {
+				f.Errorf("got %v, want ErrInvalid that names %q", err, name)
+			}
+		}
+	})
+}
+
+// If a replica dies during its run, the job waits until its lock has expired, and no longer.
+func TestReplicasThatDie(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		dead := f.Started(f.Client("dead", 0), lockertest.EverySecond())
+		defer dead.Stop()
+		f.SleepUntil(time.Minute + drainTime)
+		f.Cut(dead.Client)
+		died := time.Now()
+		p := f.Replica("a")
+		p.Job("job", lockertest.EverySecond(), time.Second, 0)
+		p.Start()
+		time.Sleep(20 * time.Second)
+		p.Stop()
+		runs := slices.DeleteFunc(f.Record.Runs("job"), func(r ticktest.Run) bool {
+			return r.Replica != p.Name
+		})
+		if len(runs) < 9 || runs[0].Began.Sub(died) < 3*time.Second {
+			f.Errorf("got the runs %v, want one each second from the expiry of the lock on", runs)
 		}
 	})
 }
@@ -440,8 +302,12 @@ func TestStoppingLockerRunsTheTickThatItIsCommitting(t *testing.T) {
 		}
 		log := new(logtest.Buffer)
 		p := f.ReplicaOn(f.clientWithWarnings("a", log), "a")
-		p.Job("job", lockertest.EveryMinute(), time.Minute, 0)
-		p.Bind()
+		task := gocron.NewTask(func(ctx context.Context) {
+			tick, _ := schedule.TickFromContext(ctx)
+			f.Record.Begin(ticktest.Run{Job: "job", Replica: p.Name, At: tick.At})()
+		})
+		_, err := p.NewJob(lockertest.EveryMinute(), task, gocron.WithName("job"))
+		f.Must(err)
 		p.Start()
 		f.SleepUntil(2*time.Minute + trip + trip/4)
 		p.Stop()
@@ -453,14 +319,29 @@ func TestStoppingLockerRunsTheTickThatItIsCommitting(t *testing.T) {
 	})
 }
 
-func TestABoundLockerLogsAnUnconfirmedResult(t *testing.T) {
-	withFleet(t, func(f *fleet) {
-		log := new(logtest.Buffer)
-		p := f.Bound(f.clientWithWarnings("a", log), lockertest.EveryMinute())
-		f.CutBetween(1.15, 1.5, p.Client)
-		p.Stop()
-		if len(log.Lines("job=job at=2000-01-01T00:01:00.000Z result=ended")) != 1 {
-			f.Errorf("got %s, want one line with the result", log)
-		}
-	})
+// The fastest majority includes a node that has no data from the start of the interval.
+func TestAnIntervalJobSurvivesTheRestartOfAMinority(t *testing.T) {
+	for _, distance := range []time.Duration{
+		5 * time.Millisecond, 200 * time.Millisecond, time.Second,
+	} {
+		t.Run(distance.String(), func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				const interval = 2 * time.Minute
+				f.Nodes.Node(2).Delay(distance)
+				f.SleepUntil(90 * time.Second)
+				unaligned := gocron.WithStartAt(gocron.WithStartDateTime(time.Now().Add(interval)))
+				p := f.Replica("a")
+				p.Job("job", gocron.DurationJob(interval), interval, 0, unaligned)
+				p.Start()
+				f.SleepUntil(250 * time.Second)
+				f.Nodes.Node(0).Stop()
+				f.Nodes.Node(0).StartEmpty()
+				f.SleepUntil(370 * time.Second)
+				p.Stop()
+				if got := len(f.Record.Runs("job")); got != 2 {
+					f.Errorf("got %d runs, want 2", got)
+				}
+			})
+		})
+	}
 }

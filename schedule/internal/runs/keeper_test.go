@@ -20,9 +20,7 @@ type failingLocks struct {
 	requests atomic.Int64
 }
 
-func (l *failingLocks) TryLock(
-	context.Context, string, ...redlock.LockOption,
-) (*redlock.Lock, error) {
+func (l *failingLocks) TryLock(context.Context, string) (*redlock.Lock, error) {
 	l.requests.Add(1)
 	return nil, redlock.ErrNoQuorum
 }

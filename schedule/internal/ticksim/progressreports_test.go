@@ -1,9 +1,7 @@
 package ticksim
 
 import (
-	"context"
 	"errors"
-	"log/slog"
 	"slices"
 	"testing"
 	"time"
@@ -11,31 +9,6 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 )
-
-// A tickWarningHandler records the ticks of which a replica warns.
-type tickWarningHandler struct {
-	slog.Handler
-	checker *progressChecker
-	replica string
-}
-
-func (h tickWarningHandler) Handle(ctx context.Context, r slog.Record) error {
-	if r.Level == slog.LevelWarn {
-		h.checker.onWarning(h.replica, valuesOf(r))
-	}
-	return h.Handler.Handle(ctx, r)
-}
-
-func (c *progressChecker) onWarning(replica string, values map[string]slog.Value) {
-	at, ok := values["at"].Any().(time.Time)
-	if !ok {
-		return
-	}
-	id := tickID{values["job"].String(), at.UnixMilli()}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.warned[id] = append(c.warned[id], replica)
-}
 
 func (c *progressChecker) onMissed(e schedule.TickEvent) {
 	c.trace.Printf("checker", "report: %v", e.Err)
