@@ -24,10 +24,6 @@ func TestASchedulerThatOutlivesItsElectorWarnsOnce(t *testing.T) {
 		wantOnce(e, "the Elector is closed")
 	}
 	inEachElection(t, "Start after Close", startAgain)
-	inElection(t, "Start after Close, as a locker", func(e *election) {
-		e.locker = true
-		startAgain(e)
-	})
 	inEachElection(t, "the client is closed", func(e *election) {
 		e.ok(e.join().client.Close())
 		wantOnce(e, "the client is closed, so no job runs")

@@ -21,7 +21,7 @@ import (
 // The kinds of scenes in TestTakeover.
 const (
 	singleFaults = "single faults" // the only kind in which a crontab may lose no tick
-	mixedFleet   = "mixed fleet"   // overlapping faults; half of the replicas use AsLocker
+	mixedFleet   = "mixed fleet"   // overlapping faults; half of the replicas take over no tick
 	fullQueues   = "full queues"   // overlapping faults; some runs outlast their period
 	wrongClocks  = "wrong clocks"  // overlapping faults of replicas whose clocks are seconds apart
 )
@@ -235,7 +235,7 @@ func (s *takeoverScene) failing(r *gocronReplica) *gocronReplica {
 	return r
 }
 
-// Each scene runs with takeover, and with AsLocker. Takeover must not lose or repeat a tick that the
+// Each scene runs with takeover, and without it. Takeover must not lose or repeat a tick that the
 // scene keeps without it, and a crontab must lose no tick to a single fault. The log counts the
 // exceptions; see takeoverchecks_test.go.
 func TestTakeover(t *testing.T) {
