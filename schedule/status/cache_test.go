@@ -38,6 +38,30 @@ func TestTheNodesAreReadOnceASecondUnderManyRequests(t *testing.T) {
 	})
 }
 
+func TestThePageOfOneJobDoesNotReadManyOthers(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
+		for i := range 70 {
+			a.add(fmt.Sprint("customer-", i), nightly, takes(0, nil))
+		}
+		a.add("sync", minutely, takes(0, errors.New("broken")))
+		a.Start()
+		f.until("00:01:20")
+		page, before := status.Page(a.Scheduler), f.calls()
+		for range 3 {
+			get(f, page, "/?job=sync").is(200).says("broken")
+		}
+		if got := f.calls() - before; got != 2 {
+			f.Errorf("got %d calls, want a check and the job", got)
+		}
+		get(f, page, "/?job=customer-7").is(200).says("customer-7") // within the same second
+		get(f, page, "/?job=unknown").is(404)
+		f.freeze(2)
+		time.Sleep(2 * time.Second)
+		get(f, page, "/?job=sync").is(200).says("broken", "last read in full")
+	})
+}
+
 func TestWithAMajorityFrozenThePageSaysSoWithin300ms(t *testing.T) {
 	t.Parallel()
 	for _, timeout := range []time.Duration{100 * time.Millisecond, 0, 2 * time.Second} {

@@ -15,6 +15,7 @@
 // of runs, so mount them behind your own login or on an internal port.
 //
 // The handlers of one Scheduler, Locker or Elector read the nodes only on request, and at most once
-// a second; with 100,000 jobs, every 20 s. There is nothing to close. Given nil or an invalid
-// option, a handler responds with status 500 and the reason.
+// a second; with 100,000 jobs, every 20 s. Beside many jobs, the page of one job has its own read.
+// There is nothing to close. Given nil or an invalid option, a handler responds with status 500 and
+// the reason.
 package status

@@ -133,7 +133,8 @@ func (p *page) view(r *http.Request) view {
 }
 
 func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
-	v, query := p.view(r), r.URL.Query()
+	query := r.URL.Query()
+	v := view{p, p.replica.jobSnapshot(r.Context(), name), parseListState(query)}
 	if p.isReadOnly() {
 		query = nil
 	}

@@ -3,7 +3,9 @@ package status
 import (
 	"context"
 	"errors"
+	"slices"
 
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/internal/inspect"
@@ -39,6 +41,22 @@ func (r *replica) localSnapshot(ctx context.Context) *snapshot {
 func (r *replica) fullSnapshot(ctx context.Context) *snapshot {
 	v := r.snapshot(r.Cache.RefreshAll(ctx))
 	r.addOthers(v)
+	return v
+}
+
+// jobSnapshot is fullSnapshot for the page of one job. The histories of the others may be old or
+// missing, unless the job has missed a tick: its page then says how many others have too.
+func (r *replica) jobSnapshot(ctx context.Context, name string) *snapshot {
+	if !r.Cache.RefreshJob(ctx, name) {
+		return r.fullSnapshot(ctx)
+	}
+	h := r.Cache.Local().Jobs[name]
+	isMissed := func(t ledger.TickStatus) bool { return t.Status == ledger.StatusMissed }
+	if h == nil || slices.ContainsFunc(h.Failures(), isMissed) {
+		return r.fullSnapshot(ctx)
+	}
+	v := r.snapshot(true)
+	v.stale = false // a failed read of all jobs does not concern this one
 	return v
 }
 
