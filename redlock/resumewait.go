@@ -32,7 +32,8 @@ func (c *Client) awaitSwap(
 	name, began := string(h.Name), time.Now()
 	for {
 		token := vote.NewToken(c.cfg.Identity) // a late undo must not take a later swap back
-		swap := c.engine.Swap(ctx, name, h.Token, token, o.ttl, time.Duration(h.TTL), voters)
+		swap := c.engine.Swap(ctx, name, h.Token, token, o.ttl, time.Duration(h.TTL), h.Fencing,
+			voters)
 		left := c.untilSwapCounts(swap)
 		patience := cmp.Or(o.maxWait, never) - time.Since(began)
 		if left == 0 || patience <= 0 {
@@ -61,7 +62,7 @@ func (c *Client) untilSwapCounts(swap quorum.Extension) time.Duration {
 			waits = append(waits, 0) // the next try shows its quarantine
 		}
 	}
-	missing := c.engine.Quorum() - swap.Tally.Ours
+	missing := c.nodes.Quorum() - swap.Tally.Ours
 	if missing > len(waits) {
 		return 0
 	}

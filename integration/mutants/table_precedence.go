@@ -15,7 +15,7 @@ var precedenceMutants = []Mutant{
 		Name:    "later list: no time for a slower node",
 		Rule:    "the only shared node may be the slowest",
 		File:    "internal/nodelist/gate.go",
-		Old:     "w.nodes.MinorityWait/8",
+		Old:     "w.nodes.Limits().MinorityWait/8",
 		New:     "0",
 		Package: "./redlock",
 		Run:     "^TestTheFirstLockWaitsForASlowerSharedNode$",
@@ -32,7 +32,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a claim is not confirmed",
 		Rule:    "of two lists that start together, one waits",
-		File:    "internal/nodelist/watch.go",
+		File:    "internal/nodelist/check.go",
 		Old:     "s = r.confirm(s, latest)",
 		New:     "s = r.confirm(s, latest[:0])",
 		Package: "./redlock",
@@ -59,7 +59,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a refused leader goes on",
 		Rule:    "a later list starts no tick under an Elector",
-		File:    "quorum/tick_lease.go",
+		File:    "quorum/lease.go",
 		Old:     "refusal != nil {",
 		New:     "refusal != nil && false {",
 		Package: "./schedule",
@@ -68,7 +68,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: no quarantine after the wait",
 		Rule:    "the nodes of a later list lack the earlier list's ticks and locks",
-		File:    "internal/nodelist/watch.go",
+		File:    "internal/nodelist/check.go",
 		Old:     "resumes := s.claims && inherited.waits()",
 		New:     "resumes := false",
 		Package: "./redlock",
@@ -122,7 +122,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a rank outlasts any absence",
 		Rule:    "a replica that returns after a change does not stop the service",
-		File:    "internal/nodelist/watch.go",
+		File:    "internal/nodelist/check.go",
 		Old:     "lapsed := now.Sub(w.repliedAt) > listLifetime",
 		New:     "lapsed := false",
 		Package: "./redlock",
@@ -131,7 +131,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: an outage ends the wait",
 		Rule:    "a record that expires in an outage does not show that its list has gone",
-		File:    "internal/nodelist/watch.go",
+		File:    "internal/nodelist/check.go",
 		Old:     "w.wasCutOff() || ",
 		New:     "",
 		Package: "./redlock",
