@@ -14,30 +14,24 @@ import (
 // Module is the path of this module.
 const Module = "github.com/quorumlock/quorumlock"
 
-// A Symbol is one element of the exported API that a program can rely on.
-type Symbol struct {
-	Line string // its line in api.txt
-	use  string // a declaration that compiles only while the symbol keeps its type; or ""
-}
-
-// API lists the symbols that a module created by NewUserModule can import, sorted by line. An
+// API returns a sorted line for each symbol that a module created by NewUserModule can import. An
 // interface that users can implement is a single symbol with all its methods, because an added
 // method would break their implementations.
-func API(dir string) ([]Symbol, error) {
+func API(dir string) ([]string, error) {
 	packages, err := load(dir)
 	if err != nil {
 		return nil, err
 	}
-	var symbols []Symbol
+	var lines []string
 	for _, p := range packages {
 		for _, name := range p.Scope().Names() {
 			if o := p.Scope().Lookup(name); o.Exported() {
-				symbols = append(symbols, symbolsOf(o)...)
+				lines = append(lines, linesOf(o)...)
 			}
 		}
 	}
-	slices.SortFunc(symbols, func(a, b Symbol) int { return strings.Compare(a.Line, b.Line) })
-	return symbols, nil
+	slices.Sort(lines)
+	return lines, nil
 }
 
 // load imports the public packages from the go command's export data. It skips quorum, which is
@@ -87,43 +81,37 @@ func typeText(t types.Type) string {
 	})
 }
 
-func symbolsOf(o types.Object) []Symbol {
+// linesOf returns the lines of api.txt for an exported name.
+func linesOf(o types.Object) []string {
 	name := strings.TrimPrefix(o.Pkg().Path(), Module+"/") + "." + o.Name()
 	switch o := o.(type) {
 	case *types.Const:
-		return []Symbol{{fmt.Sprintf("const %s %s = %s", name, typeText(o.Type()),
-			o.Val().ExactString()),
-			useValue(inGo(o), o.Type())}}
+		return []string{fmt.Sprintf("const %s %s = %s", name, typeText(o.Type()), o.Val().ExactString())}
 	case *types.Func:
-		return []Symbol{{"func " + name + signature(o.Signature()), useValue(inGo(o), o.Type())}}
+		return []string{"func " + name + signature(o.Signature())}
 	case *types.TypeName:
-		return symbolsOfType(name, o)
+		return linesOfType(name, o)
 	}
-	return []Symbol{{fmt.Sprintf("var %s %s", name, typeText(o.Type())),
-		useValue(inGo(o), o.Type())}}
+	return []string{fmt.Sprintf("var %s %s", name, typeText(o.Type()))}
 }
 
-func symbolsOfType(name string, o *types.TypeName) []Symbol {
-	var symbols []Symbol
-	add := func(use, format string, args ...any) {
-		symbols = append(symbols, Symbol{fmt.Sprintf(format, args...), use})
-	}
-	empty := fmt.Sprintf("_ = *new(%s)", inGo(o))
+func linesOfType(name string, o *types.TypeName) (lines []string) {
+	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	switch u := o.Type().Underlying().(type) {
 	case *types.Interface:
-		return symbolsOfInterface(name, o, u)
+		return linesOfInterface(name, u)
 	case *types.Struct:
-		add(empty, "type %s struct", name)
+		add("type %s struct", name)
 		if types.Comparable(u) {
-			add(fmt.Sprintf("_ = %s{} == %[1]s{}", inGo(o)), "type %s can be compared", name)
+			add("type %s can be compared", name)
 		}
 		for f := range u.Fields() {
 			if f.Exported() {
-				add(useField(o, f), "field %s.%s %s", name, f.Name(), typeText(f.Type()))
+				add("field %s.%s %s", name, f.Name(), typeText(f.Type()))
 			}
 		}
 	default:
-		add(empty, "type %s %s", name, typeText(u))
+		add("type %s %s", name, typeText(u))
 	}
 	byValue := types.NewMethodSet(o.Type())
 	for s := range types.NewMethodSet(types.NewPointer(o.Type())).Methods() {
@@ -135,12 +123,12 @@ func symbolsOfType(name string, o *types.TypeName) []Symbol {
 		if byValue.Lookup(m.Pkg(), m.Name()) != nil {
 			receiver = name
 		}
-		add(useMethod(o, m), "method (%s) %s%s", receiver, m.Name(), signature(m.Signature()))
+		add("method (%s) %s%s", receiver, m.Name(), signature(m.Signature()))
 	}
-	return symbols
+	return lines
 }
 
-func symbolsOfInterface(name string, o *types.TypeName, u *types.Interface) []Symbol {
+func linesOfInterface(name string, u *types.Interface) []string {
 	var methods []string
 	hidden := false
 	for m := range u.Methods() {
@@ -150,17 +138,15 @@ func symbolsOfInterface(name string, o *types.TypeName, u *types.Interface) []Sy
 			hidden = true
 		}
 	}
-	empty := fmt.Sprintf("_ = *new(%s)", inGo(o))
 	if !hidden {
-		return []Symbol{{fmt.Sprintf("type %s interface{ %s }", name, strings.Join(methods, "; ")),
-			empty}}
+		return []string{fmt.Sprintf("type %s interface{ %s }", name, strings.Join(methods, "; "))}
 	}
 	// Users cannot implement the interface, so it may gain methods.
-	symbols := []Symbol{{"type " + name + " interface that only its package implements", empty}}
+	lines := []string{"type " + name + " interface that only its package implements"}
 	for _, m := range methods {
-		symbols = append(symbols, Symbol{Line: fmt.Sprintf("method (%s) %s", name, m)})
+		lines = append(lines, fmt.Sprintf("method (%s) %s", name, m))
 	}
-	return symbols
+	return lines
 }
 
 // signature formats a function's type without its parameter names, which may change.

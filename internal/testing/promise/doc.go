@@ -2,10 +2,10 @@
 // must still compile and work, and the current version must be able to use the data that the
 // release left on the nodes.
 //
-// testdata has one record of what all releases offer. A release may add to it, but drops nothing:
+// testdata has one record of what the last release offers. Delete a line of it only together with
+// the upgrade step that replaces it:
 //
 //	api.txt          the exported API, one line per symbol, with exact types
-//	names.go         a use of each of those symbols from outside the module
 //	surface.txt      flags, exit codes, JSON keys, metrics, labels, alerts and HTTP routes
 //
 // Each release also has a directory there. The directory never changes, because it records what

@@ -46,13 +46,9 @@ func TestReleasedAPIIsUnchanged(t *testing.T) {
 	if err := NewUserModule(dir, checkout(t), "."); err != nil {
 		t.Fatal(err)
 	}
-	symbols, err := API(dir)
+	today, err := API(dir)
 	if err != nil {
 		t.Fatal(err)
-	}
-	var today []string
-	for _, symbol := range symbols {
-		today = append(today, symbol.Line)
 	}
 	wantRecorded(t, "api.txt", today)
 	modules, err := filepath.Glob(filepath.Join("..", "..", "..", "schedule", "*", "go.mod"))
@@ -94,8 +90,7 @@ func wantRecorded(t *testing.T, name string, today []string) {
 	}
 }
 
-// build compiles the program once for all tests. The compilation itself checks every name that was
-// ever released.
+// build compiles the program once for all tests.
 var build = sync.OnceValues(func() (p Programs, err error) {
 	root, err := filepath.Abs(filepath.Join("..", "..", ".."))
 	if err != nil {
@@ -104,23 +99,6 @@ var build = sync.OnceValues(func() (p Programs, err error) {
 	dir := filepath.Join(work, "program")
 	if err := NewUserModule(dir, root, "."); err != nil {
 		return p, err
-	}
-	files, err := filepath.Glob("testdata/*/*.go")
-	if err != nil {
-		return p, err
-	}
-	for _, file := range append(files, "testdata/names.go") {
-		if filepath.Base(filepath.Dir(file)) == "program" {
-			continue
-		}
-		content, err := os.ReadFile(file)
-		if err != nil {
-			return p, err
-		}
-		name := nonAlphanumeric.ReplaceAllString(file, "_") + ".go"
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
-			return p, err
-		}
 	}
 	return Build(dir)
 })

@@ -57,7 +57,7 @@ func record(release, commit string) error {
 	if err := promise.NewUserModule(program, checkout, here); err != nil {
 		return err
 	}
-	if err := writeAPI(release, program, staging); err != nil {
+	if err := writeAPI(program, staging); err != nil {
 		return err
 	}
 	if err := writeSurface(checkout, program, staging); err != nil {
@@ -87,22 +87,13 @@ func extract(commit, checkout string) error {
 	return nil
 }
 
-func writeAPI(release, program, staging string) error {
-	symbols, err := promise.API(program)
+func writeAPI(program, staging string) error {
+	lines, err := promise.API(program)
 	if err != nil {
 		return err
 	}
-	var lines strings.Builder
-	for _, symbol := range symbols {
-		lines.WriteString(symbol.Line + "\n")
-	}
-	names, err := promise.Names(release, symbols)
-	if err != nil {
-		return err
-	}
-	return errors.Join(
-		os.WriteFile(filepath.Join(staging, "api.txt"), []byte(lines.String()), 0o644),
-		os.WriteFile(filepath.Join(staging, "names.go"), names, 0o644))
+	text := strings.Join(lines, "\n") + "\n"
+	return os.WriteFile(filepath.Join(staging, "api.txt"), []byte(text), 0o644)
 }
 
 func writeSurface(checkout, program, staging string) error {

@@ -23,7 +23,7 @@ func publish(staging, testdata, release string) error {
 	if err := os.CopyFS(dir, os.DirFS(staging)); err != nil {
 		return errors.Join(err, os.RemoveAll(dir))
 	}
-	for _, name := range []string{"api.txt", "surface.txt", "names.go"} {
+	for _, name := range []string{"api.txt", "surface.txt"} {
 		if err := os.Rename(filepath.Join(dir, name), filepath.Join(testdata, name)); err != nil {
 			return err
 		}

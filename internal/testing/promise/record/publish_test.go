@@ -13,7 +13,7 @@ import (
 type files map[string]string
 
 var recorded = files{"api.txt": "func A()\nfunc B()\n", "surface.txt": "flag -a\nflag -b\n",
-	"names.go": "old names", "v1/record.json": "old data"}
+	"v1/record.json": "old data"}
 
 // write creates a directory with the files.
 func (f files) write(t *testing.T) (dir string) {
@@ -48,7 +48,7 @@ func wantFiles(t *testing.T, dir string, want files) {
 
 // nextRelease returns the staged files of a release that only adds lines.
 func nextRelease() files {
-	return files{"api.txt": "func A()\nfunc AB()\nfunc B()\n", "names.go": "new names",
+	return files{"api.txt": "func A()\nfunc AB()\nfunc B()\n",
 		"surface.txt": "flag -a\nflag -b\nflag -c\n", "record.json": "new data"}
 }
 
