@@ -18,6 +18,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/timing"
 )
 
 const maxTTL = 10 * time.Second
@@ -150,7 +151,7 @@ func newClients(t *testing.T, settings guard.Settings, servers ...*fakenode.Node
 		clients = append(clients, c)
 		nodes = append(nodes, c.route)
 	}
-	settings.MaxTTL, settings.NodeTimeout, settings.Clock = maxTTL, time.Second, clock.System{}
+	settings.MaxTTL, settings.Limits, settings.Clock = maxTTL, timing.Fixed(time.Second), clock.System{}
 	settings.Warn = func(i int, text string) { clients[i].log = append(clients[i].log, text) }
 	group := guard.NewGroup(nodes, settings, commands, t.Context().Done(), func(int) {})
 	for i, c := range clients {

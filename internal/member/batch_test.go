@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/guard"
+	"github.com/quorumlock/quorumlock/internal/timing"
 )
 
 // A worker also runs the next task if that comes soon, and ends otherwise. The synctest bubble
@@ -84,7 +85,7 @@ func goroutineName() string {
 // not wait for each other longer than they would after a lost reply.
 func TestSpacingIsLimitedAfterASlowRoundTrip(t *testing.T) {
 	t.Parallel()
-	m := newOfflineGroup(1, guard.Settings{NodeTimeout: 250 * time.Millisecond}).members[0]
+	m := newOfflineGroup(1, guard.Settings{Limits: timing.Fixed(250 * time.Millisecond)}).members[0]
 	m.closed = true // so that no timer is set
 	s := &m.sender
 	s.rtt = rtt{min: 10 * time.Second, prevMin: 10 * time.Second, mean: 20 * time.Millisecond}

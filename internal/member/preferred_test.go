@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/command"
 	"github.com/quorumlock/quorumlock/internal/guard"
+	"github.com/quorumlock/quorumlock/internal/timing"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -93,7 +94,7 @@ func TestLoadDetection(t *testing.T) {
 
 func TestAssumeLoad(t *testing.T) {
 	t.Parallel()
-	g := newOfflineGroup(1, guard.Settings{NodeTimeout: time.Second})
+	g := newOfflineGroup(1, guard.Settings{Limits: timing.Fixed(time.Second)})
 	g.AssumeLoad()
 	for i := range 3 {
 		g.preferred.countLocks(0, 1, time.Now().Add(time.Duration(i)*time.Hour))
@@ -105,7 +106,7 @@ func TestAssumeLoad(t *testing.T) {
 
 func TestPreferredNodeThatDoesNotVoteIsReplaced(t *testing.T) {
 	t.Parallel()
-	g := newOfflineGroup(5, guard.Settings{NodeTimeout: time.Second})
+	g := newOfflineGroup(5, guard.Settings{Limits: timing.Fixed(time.Second)})
 	g.preferred.nodes.Store(0b00111)
 	g.RecordVote(3, vote.Failed)
 	g.RecordVote(1, vote.Failed)
@@ -116,7 +117,7 @@ func TestPreferredNodeThatDoesNotVoteIsReplaced(t *testing.T) {
 
 // newHeldBackMember returns a member that is not preferred, in a group under load.
 func newHeldBackMember() (*Group, *member) {
-	g := newOfflineGroup(1, guard.Settings{NodeTimeout: time.Second})
+	g := newOfflineGroup(1, guard.Settings{Limits: timing.Fixed(time.Second)})
 	g.AssumeLoad()
 	g.preferred.nodes.Store(0)
 	return g, g.members[0]

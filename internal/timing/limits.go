@@ -31,15 +31,20 @@ type Limits struct {
 	MinorityWait time.Duration
 }
 
+// Fixed returns limits under which a minority gets as long as any node.
+func Fixed(timeout time.Duration) Limits {
+	return Limits{RequestTimeout: timeout, MinorityWait: timeout}
+}
+
 // NewLimits returns the limits for the NodeTimeout and TTL of a redlock.Config. A nodeTimeout of 0
 // selects the defaults.
 func NewLimits(nodeTimeout, ttl time.Duration, nodes int) Limits {
 	if nodeTimeout != 0 { // the user has said how long any node is worth waiting for
-		return Limits{RequestTimeout: nodeTimeout, MinorityWait: nodeTimeout}
+		return Fixed(nodeTimeout)
 	}
 	request := min(maxDefaultRequestTimeout, ttl/4)
 	if nodes <= 1 { // there is no minority
-		return Limits{RequestTimeout: request, MinorityWait: request}
+		return Fixed(request)
 	}
 	return Limits{RequestTimeout: request, MinorityWait: min(DefaultMinorityWait, request)}
 }
