@@ -97,7 +97,7 @@ func TestAddressesOfUserClientsAreSafeToPrint(t *testing.T) {
 	} {
 		client := redis.NewClient(&redis.Options{Addr: addr, Dialer: noDial})
 		t.Cleanup(func() { client.Close() })
-		c, err := newClient(t, redlock.Config{Clients: []*redis.Client{client}})
+		c, err := newClient(t, redlock.Config{Redis: []redis.UniversalClient{client}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -108,7 +108,7 @@ func TestAddressesOfUserClientsAreSafeToPrint(t *testing.T) {
 				t.Errorf("got %q, want %q in it", text, name)
 			}
 		}
-		_, err = newClient(t, redlock.Config{Clients: []*redis.Client{client,
+		_, err = newClient(t, redlock.Config{Redis: []redis.UniversalClient{client,
 			redis.NewClient(client.Options())}})
 		if text := fmt.Sprint(err); !strings.Contains(text, "the same address twice") ||
 			strings.Contains(text, "secret") {

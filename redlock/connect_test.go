@@ -151,7 +151,7 @@ func TestUserClientsMayConnectSlowly(t *testing.T) {
 			for _, addr := range addrs {
 				client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: strict})
 				t.Cleanup(func() { client.Close() })
-				cfg.Clients = append(cfg.Clients, client)
+				cfg.Redis = append(cfg.Redis, client)
 			}
 			f := &realFixture{T: t, servers: f.servers}
 			f.mustUnlock(f.retryLock(f.open(cfg), name))

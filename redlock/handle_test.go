@@ -405,14 +405,14 @@ func TestResumeByClientsInAnotherOrder(t *testing.T) {
 		for _, i := range order {
 			client := redis.NewClient(&redis.Options{Addr: addrs[i]})
 			t.Cleanup(func() { client.Close() })
-			cfg.Clients = append(cfg.Clients, client)
+			cfg.Redis = append(cfg.Redis, client)
 		}
 		c, err := redlock.New(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { c.Close() })
-		clear(cfg.Clients) // the caller may reuse the slice
+		clear(cfg.Redis) // the caller may reuse the slice
 		return c
 	}
 	a, b := open(redlock.Config{}, 0, 1, 2), open(redlock.Config{}, 2, 0, 1)

@@ -208,15 +208,11 @@ func TestOnlySentinelsClusterClientNeedsNoHashTag(t *testing.T) {
 		failover: redlock.ErrHeld, sharded: redlock.ErrInvalid,
 	} {
 		t.Cleanup(func() { rdb.Close() })
-		for _, cfg := range []redlock.Config{
-			{Redis: []redis.UniversalClient{rdb}}, {Clusters: []*redis.ClusterClient{rdb}},
-		} {
-			cfg.TTL, cfg.NodeTimeout = time.Minute, 15*time.Second
-			c, err := newClient(t, cfg)
-			if err == nil {
-				_, err = c.TryLock(t.Context(), "report")
-			}
-			wantErr(t, err, want)
+		c, err := newClient(t, redlock.Config{Redis: []redis.UniversalClient{rdb}, TTL: time.Minute,
+			NodeTimeout: 15 * time.Second})
+		if err == nil {
+			_, err = c.TryLock(t.Context(), "report")
 		}
+		wantErr(t, err, want)
 	}
 }

@@ -159,7 +159,7 @@ func TestRealACL(t *testing.T) {
 func TestRealACLWithUserClients(t *testing.T) {
 	t.Parallel()
 	f := onRealNodes(t, 3, redisproc.WithACL(documentedRule(t)))
-	own := func() (clients []*redis.Client) {
+	own := func() (clients []redis.UniversalClient) {
 		for _, s := range f.servers {
 			c := redis.NewClient(&redis.Options{Addr: s.Addr(), Username: "locks", Password: "secret",
 				ClientName: "billing", DB: 1})
@@ -168,8 +168,8 @@ func TestRealACLWithUserClients(t *testing.T) {
 		}
 		return clients
 	}
-	a := f.admitted(redlock.Config{Clients: own()})
-	b := f.open(redlock.Config{Clients: own()})
+	a := f.admitted(redlock.Config{Redis: own()})
+	b := f.open(redlock.Config{Redis: own()})
 	f.exerciseAll(a, b)
 	for _, entry := range f.denied() {
 		// go-redis tries these commands and ignores a refusal. It tries the second only on Redis

@@ -349,7 +349,7 @@ func (f *realFixture) withOwnClient(url string) redlock.Config {
 	f.must(err)
 	client := redis.NewClient(options)
 	f.Cleanup(func() { client.Close() })
-	return redlock.Config{Clients: []*redis.Client{client}}
+	return redlock.Config{Redis: []redis.UniversalClient{client}}
 }
 
 // wantAdvice fails the test unless the error of TryLock has the text once. It returns that error.

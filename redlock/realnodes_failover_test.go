@@ -66,7 +66,7 @@ func (f *pairFixture) primaryClient() *redis.Client {
 // only the listed plain nodes.
 func (f *pairFixture) user(pair *redis.Client, plain ...int) *redlock.Client {
 	f.Helper()
-	clients := []*redis.Client{pair}
+	clients := []redis.UniversalClient{pair}
 	for i, s := range f.servers {
 		addr := s.Addr()
 		isListed := false
@@ -86,7 +86,7 @@ func (f *pairFixture) user(pair *redis.Client, plain ...int) *redlock.Client {
 			client.Close()
 		}
 	})
-	return f.open(redlock.Config{Clients: clients, TTL: f.ttl, DisableRestartGuard: !f.guard})
+	return f.open(redlock.Config{Redis: clients, TTL: f.ttl, DisableRestartGuard: !f.guard})
 }
 
 // lockBareMajority takes a lock with a bare majority that includes the pair. It retries, because on

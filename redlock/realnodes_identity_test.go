@@ -87,7 +87,7 @@ func (f *editedFixture) client(cfg redlock.Config) *redlock.Client {
 		}})
 	node.AddHook(f.edit)
 	f.Cleanup(func() { node.Close() })
-	cfg.Clients, cfg.TTL = []*redis.Client{node}, f.ttl
+	cfg.Redis, cfg.TTL = []redis.UniversalClient{node}, f.ttl
 	return f.open(cfg)
 }
 

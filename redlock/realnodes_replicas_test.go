@@ -35,7 +35,7 @@ func (f *realFixture) contender(asks *redisproc.Node) *contender {
 			return d.DialContext(ctx, "tcp", c.target.Load().Addr())
 		}})
 	f.Cleanup(func() { node.Close() })
-	c.Client = f.open(redlock.Config{Clients: []*redis.Client{node}, TTL: expiringTTL})
+	c.Client = f.open(redlock.Config{Redis: []redis.UniversalClient{node}, TTL: expiringTTL})
 	return c
 }
 

@@ -50,7 +50,7 @@ const (
 // open returns a new client. The nodes default to the fixture's, and the TTL to realTTL.
 func (f *realFixture) open(cfg redlock.Config) *redlock.Client {
 	f.Helper()
-	if cfg.Addrs == nil && cfg.Clients == nil && cfg.Redis == nil {
+	if cfg.Addrs == nil && cfg.Redis == nil {
 		cfg.Addrs = f.servers.Addrs()
 	}
 	if cfg.TTL == 0 {

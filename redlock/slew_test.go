@@ -151,7 +151,7 @@ func TestTheDriftAllowanceOfALock(t *testing.T) {
 		{0, []redlock.LockOption{redlock.WithoutRenewal()}, 8398 * time.Millisecond},
 		{0.1, nil, 8998 * time.Millisecond},
 		{0.1, []redlock.LockOption{redlock.WithoutRenewal()}, 8998 * time.Millisecond},
-		{redlock.DefaultDriftFactor, nil, 9898 * time.Millisecond},
+		{0.01, nil, 9898 * time.Millisecond},
 	} {
 		t.Run(fmt.Sprintf("factor=%v/options=%d", c.factor, len(c.opts)), func(t *testing.T) {
 			t.Parallel()

@@ -18,8 +18,6 @@ func (cfg *Config) wiring() *wiring.Settings { return sealed.Open(cfg) }
 func newOn(cfg Config, nodes []redisnode.Node, clk clock.Clock) (*Client, error) {
 	cfg.Redis = nil
 	cfg.Addrs = nil
-	cfg.Clients = nil
-	cfg.Clusters = nil
 	for _, node := range nodes {
 		cfg.Addrs = append(cfg.Addrs, node.Name())
 	}

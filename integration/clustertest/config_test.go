@@ -33,7 +33,7 @@ func TestPrefixWithoutTagIsExplained(t *testing.T) {
 		cfg.Prefix = prefix
 		if _, err := redlock.New(cfg); !errors.Is(err, redlock.ErrInvalid) ||
 			!strings.Contains(err.Error(), advice) {
-			t.Errorf("Clusters with Prefix %q: got %v, want ErrInvalid and %s", prefix, err, advice)
+			t.Errorf("a ClusterClient with Prefix %q: got %v, want ErrInvalid and %s", prefix, err, advice)
 		}
 	}
 }

@@ -106,7 +106,7 @@ func TestAllKeysAreInTheSlotOfThePrefix(t *testing.T) {
 func TestHandleIsResumedAfterAMove(t *testing.T) {
 	t.Parallel()
 	for name, config := range map[string]func(*slot, int) redlock.Config{
-		"Addrs": (*slot).byAddr, "Clusters": (*slot).byClient,
+		"Addrs": (*slot).byAddr, "Redis": (*slot).byClient,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -110,8 +110,7 @@ func TestNilArgumentsAreReported(t *testing.T) {
 		}
 		s := f.replica("web-1").Scheduler
 		get(f, status.Page(s, nil), "/").is(500).says("a PageOption is nil")
-		get(f, status.Page(s, status.WithLink(nil), status.WithActions(nil),
-			status.WithControls(nil)), "/").is(200)
+		get(f, status.Page(s, status.WithLink(nil), status.WithControls(nil)), "/").is(200)
 	})
 }
 
@@ -123,10 +122,10 @@ func TestAManualRunNeedsPermissionAndTheSameOrigin(t *testing.T) {
 			a.add(name, nightly, func(context.Context, schedule.Tick) error { runs.Add(1); return nil })
 		}
 		page := status.Page(a.Scheduler,
-			status.WithActions(func(_ *http.Request, action, job string) bool {
+			status.WithControls(func(_ *http.Request, action, job string) bool {
 				return action == "run" && job != "closed"
 			}))
-		send(f, page, "POST", "/?job=open", "do=run").is(503).says("not started")
+		send(f, page, "POST", "/?job=open", "do=run").is(503).says("no replica started the run")
 		a.Start()
 		get(f, page, "/?job=open&do=run").says("Run open once, now?")
 		get(f, page, "/?job=open").says("Run now")
@@ -147,6 +146,6 @@ func TestAManualRunNeedsPermissionAndTheSameOrigin(t *testing.T) {
 		}
 		a.stop()
 		send(f, page, "POST", "/?job=open", "do=run").is(503)
-		get(f, page, "/?job=open").is(200).says("shut down").lacks("Run now")
+		get(f, page, "/?job=open").is(200).says("shut down")
 	})
 }

@@ -161,7 +161,7 @@ func TestTwoOperatorsRerunEachTickOnce(t *testing.T) {
 func TestRerunsCanBeRefusedAndStopped(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		o := f.sourceOutage()
-		page, runOnly := o.a.controls(), status.Page(o.a.Scheduler, status.WithActions(permitAll))
+		page, runOnly := o.a.controls(), status.Page(o.a.Scheduler, onlyRuns())
 		send(f, status.Page(o.a.Scheduler), "POST", missedTicks, "do=rerun").is(405)
 		send(f, runOnly, "POST", missedTicks, "do=rerun").is(403)
 		send(f, page, "POST", missedTicks, "do=rerun", "Sec-Fetch-Site", "cross-site").is(403)

@@ -66,7 +66,7 @@ func TestTheLastSuccessOutlastsTheHistoryAndCanBeAManualRun(t *testing.T) {
 		a.add("sync", minutely, failsBetween(2, 59), schedule.WithHistory(8))
 		a.Start()
 		metrics := status.Metrics(a.Scheduler)
-		page := status.Page(a.Scheduler, status.WithActions(allowAll))
+		page := status.Page(a.Scheduler, onlyRuns())
 		for _, at := range []string{"00:01:10", "00:40:10"} {
 			f.until(at)
 			get(f, metrics, "/").has(sample("last_success_time_seconds", "sync", midnight+62))

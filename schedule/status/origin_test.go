@@ -13,7 +13,7 @@ func TestRunNowWorksBehindAProxyAndOnlyFromThePage(t *testing.T) {
 		a := f.replica("web-1")
 		a.add("sync", nightly, takes(0, nil))
 		a.Start()
-		page := status.Page(a.Scheduler, status.WithActions(allowAll))
+		page := status.Page(a.Scheduler, onlyRuns())
 		post := func(origin string, headers ...string) result {
 			defer synctest.Wait() // the run ends before the next request
 			return send(f, page, "POST", "/?job=sync", "do=run", append(headers, "Origin", origin)...)

@@ -86,7 +86,7 @@ func TestSkipNeedsControlsAndAConfirmation(t *testing.T) {
 		s := f.blockedReplica(checkpointtest.New()).Scheduler
 		others := func(_ *http.Request, action, _ string) bool { return action != "skip" }
 		for _, o := range []status.PageOption{
-			status.WithActions(permitAll), status.WithControls(others),
+			onlyRuns(), status.WithControls(others),
 		} {
 			get(f, status.Page(s, o), "/?job=bill").lacks("do=skip")
 			send(f, status.Page(s, o), http.MethodPost, "/?job=bill", skipFirstTick).is(403)

@@ -39,8 +39,7 @@ type page struct {
 	link       func(schedule.Tick, string) string
 	hideErrors bool
 
-	// The functions of WithActions and WithControls, or nil.
-	allowRun, allowControl func(r *http.Request, action, job string) bool
+	allowControl func(r *http.Request, action, job string) bool // of WithControls, or nil
 }
 
 // Page returns a handler for a web page of the jobs, their ticks on all replicas, and the nodes. It
@@ -157,10 +156,7 @@ func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
 		p.serveConfirmation(w, r, v, j)
 	default:
 		config, _ := p.replica.Job(name)
-		d := v.detail(j, config, func(action string) bool {
-			_, err := p.authorize(r, action, name)
-			return err == nil
-		})
+		d := v.detail(j, config, func(action string) bool { return p.allows(r, action, name) })
 		d.Result = v.result(j, query)
 		render(w, r, http.StatusOK, "job.html", d)
 	}

@@ -121,7 +121,7 @@ func TestJobsOfOtherReplicasAreShownAndRemovedJobsRaiseNoAlarm(t *testing.T) {
 		f.until("00:02:10")
 		a.stop()
 		b := f.replica("web-2")
-		page := status.Page(b.Scheduler, status.WithActions(allowAll))
+		page := status.Page(b.Scheduler, onlyRuns())
 		get(f, page, "/").says("old has not succeeded in any of its 2 recorded ticks", "every minute",
 			"not a job of this replica")
 		get(f, status.Metrics(b.Scheduler), "/").lacks(`"old"`)

@@ -95,7 +95,7 @@ func TestWaitingTicksAreShownAndDropped(t *testing.T) {
 		get(f, page, "/?job=sync&do=resume").says(backlog)
 		get(f, page, "/?job=sync&do=drop").says(backlog, "Drop them")
 		get(f, status.Metrics(a.Scheduler), "/").has(sample("failures", "sync", 0))
-		post(f, status.Page(a.Scheduler, status.WithActions(allowAll)), "do=drop").is(403)
+		post(f, status.Page(a.Scheduler, onlyRuns()), "do=drop").is(403)
 
 		get(f, page, act(f, page, "do=drop")).says("No tick is waiting", "web-1 dropped its catch-up run")
 		get(f, page, "/?job=sync&do=drop").lacks("Drop them")

@@ -18,7 +18,7 @@ func TestLongTextsDoNotFillThePage(t *testing.T) {
 		a.add("long", minutely, takes(0, errors.New(long)), schedule.WithTags(long[:16_000], "billing"))
 		a.add("many", minutely, takes(0, nil), schedule.WithTags(strings.Split(long[:10_000], "")...))
 		a.Start()
-		page := status.Page(a.Scheduler, status.WithTitle(long), status.WithActions(allowAll))
+		page := status.Page(a.Scheduler, status.WithTitle(long), onlyRuns())
 		f.until("00:01:10")
 		send(f, page, "POST", "/?job=long", "do=run").is(303)
 		time.Sleep(2 * time.Second)

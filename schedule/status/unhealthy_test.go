@@ -91,7 +91,7 @@ func TestAnOldSuccessDoesNotHideAManualRunThatHangs(t *testing.T) {
 		a := f.replica("web-1")
 		a.add("sync", minutely, hangsAfter(time.Minute))
 		a.Start()
-		page := status.Page(a.Scheduler, status.WithActions(allowAll))
+		page := status.Page(a.Scheduler, onlyRuns())
 		f.until("00:01:30")
 		send(f, page, "POST", "/?job=sync", "do=run").is(303)
 		f.until("00:50:10")

@@ -70,7 +70,7 @@ func (tb *table) checkKept(p *process, r *row) {
 	newest := tb.read[p][r.name] == r
 	tb.mu.Unlock()
 	if r.state == "" {
-		want = r.description(p)
+		want = r.description()
 	}
 	if newest && got != want && !p.goneBy(time.Now()) {
 		tb.checker.mu.Lock()

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"slices"
 	"time"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // A warning is a log line which says that ticks of a row's former schedule may have been missed.
@@ -46,7 +48,7 @@ func (p *process) onWarning(formerSchedule string, w warning) {
 	p.table.mu.Lock()
 	w.present = p.table.read[p][w.job]
 	for _, r := range p.table.rows[w.job] {
-		if r.state == "" && r.description(p) == formerSchedule {
+		if r.state == "" && r.description() == formerSchedule {
 			w.former = r
 		}
 	}
@@ -57,10 +59,13 @@ func (p *process) onWarning(formerSchedule string, w warning) {
 }
 
 // description returns what the nodes store for a valid version.
-func (r *row) description(p *process) string {
-	//lint:ignore SA1019 only Preview returns the stored description
-	text, _, _ := p.sched.Preview(r.jobs(p)[0], 0)
-	return text
+func (r *row) description() string {
+	zone := time.UTC
+	if r.zoned {
+		zone = kathmandu
+	}
+	bounds := spec.Bounds{StopAt: r.stop, Offset: r.offset}
+	return orPanic(spec.New(r.when(), zone, time.Unix(0, 0), bounds)).Description()
 }
 
 // checkWarning checks that a warning's ticks are of a former schedule, and counts them by what

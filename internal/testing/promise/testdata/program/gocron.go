@@ -76,7 +76,7 @@ func leaveGocronRuns(ctx context.Context, client *redlock.Client, r *Record) err
 		}
 	}
 	return errors.Join(
-		awaitTick(ctx, client, succeededJob, hasFate(schedule.FateDone)),
+		awaitTick(ctx, client, succeededJob, hasFate(schedule.FateSucceeded)),
 		awaitTick(ctx, client, failedJob, hasFate(schedule.FateFailed)),
 		scheduler.Shutdown())
 }

@@ -41,7 +41,7 @@ var names = []string{"127.0.0.11:6379", "127.0.0.12:6379", "127.0.0.13:6379"}
 
 // connect returns a client for the nodes at three addresses.
 func connect(addrs []string, identity string) (*redlock.Client, error) {
-	var nodes []*redis.Client
+	var nodes []redis.UniversalClient
 	for i, addr := range addrs {
 		nodes = append(nodes, redis.NewClient(&redis.Options{
 			Addr: names[i],
@@ -50,7 +50,7 @@ func connect(addrs []string, identity string) (*redlock.Client, error) {
 			},
 		}))
 	}
-	return redlock.New(redlock.Config{Clients: nodes, Identity: identity,
+	return redlock.New(redlock.Config{Redis: nodes, Identity: identity,
 		NodeTimeout: 2 * time.Second, // the machine may be busy
 		Logger:      slog.New(slog.DiscardHandler)})
 }

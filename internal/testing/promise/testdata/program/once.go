@@ -27,7 +27,7 @@ func leaveCheckpointedTicks(ctx context.Context, client *redlock.Client) error {
 	}
 	scheduler.Start()
 	return errors.Join(
-		awaitTick(ctx, client, "billing", func(r schedule.TickRecord) bool { return r.Fate == schedule.FateDone }),
+		awaitTick(ctx, client, "billing", func(r schedule.TickRecord) bool { return r.Fate == schedule.FateSucceeded }),
 		awaitTick(ctx, client, "owing", func(r schedule.TickRecord) bool {
 			return r.Fate == schedule.FateFailed && r.Tick.Attempt > 1
 		}),

@@ -48,7 +48,7 @@ func startRows(ctx context.Context, client *redlock.Client, every string) (*sche
 	scheduler.Start()
 	return scheduler, errors.Join(
 		retry(ctx, func() error { _, err := schedule.Trigger(ctx, client, "backlog"); return err }),
-		awaitTick(ctx, client, "customer:6", func(r schedule.TickRecord) bool { return r.Fate == schedule.FateDone }),
+		awaitTick(ctx, client, "customer:6", func(r schedule.TickRecord) bool { return r.Fate == schedule.FateSucceeded }),
 		awaitTick(ctx, client, "retrying", func(r schedule.TickRecord) bool { return r.FailedCalls > 0 }),
 		awaitTick(ctx, client, "backlog", func(r schedule.TickRecord) bool { return r.Waiting }),
 		awaitTick(ctx, client, "queued", func(r schedule.TickRecord) bool { return r.WaitsForRun }))

@@ -34,8 +34,8 @@ func (s *stored) wantGocronContinued(ctx context.Context, t *testing.T, client *
 		fate    schedule.Fate
 		attempt int
 	}{
-		{interruptedJob, schedule.FateDone, 2}, {crashedJob, schedule.FateDone, 2},
-		{succeededJob, schedule.FateDone, 1}, {failedJob, schedule.FateFailed, 1},
+		{interruptedJob, schedule.FateSucceeded, 2}, {crashedJob, schedule.FateSucceeded, 2},
+		{succeededJob, schedule.FateSucceeded, 1}, {failedJob, schedule.FateFailed, 1},
 		{reportedJob, schedule.FateFailed, 1},
 	} {
 		must(t, awaitTick(ctx, client, want.job, func(r schedule.TickRecord) bool {

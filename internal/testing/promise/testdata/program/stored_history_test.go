@@ -63,7 +63,7 @@ func (s *stored) wantPaused(ctx context.Context, t *testing.T, client *redlock.C
 	}
 	must(t, await(schedule.FatePaused))
 	must(t, schedule.Resume(ctx, client, pausedJob))
-	must(t, await(schedule.FateDone))
+	must(t, await(schedule.FateSucceeded))
 }
 
 func sameJob(a, b schedule.JobRecord) bool {
