@@ -145,27 +145,3 @@ func TestMayBeRunningWithoutARunLock(t *testing.T) {
 		}
 	}
 }
-
-// Replica A has a release that ignores pauses, and ran the tick of 08:00.
-func TestPauseIgnoredBy(t *testing.T) {
-	t.Parallel()
-	oldRun := committed("08:00", byOldRelease).ended(script.OutcomeOK)
-	newRun := committed("08:02", byB).ended(script.OutcomeOK)
-	oldReport := committed("08:30", "ql1:B/x").inState(script.StateMiss)
-	for _, c := range []struct {
-		name, pausedAt string
-		ticks          []storedTick
-		want           string
-	}{
-		{"that tick is the newest", "08:50", []storedTick{oldRun}, "A"},
-		{"that tick was just before the pause", "08:05", []storedTick{oldRun, newRun}, "A"},
-		{"that tick was long before the pause", "08:50", []storedTick{oldRun, newRun}, ""},
-		{"that release has reported a later tick", "07:30", []storedTick{oldRun, oldReport}, "A"},
-	} {
-		n := intact.with(c.ticks...)
-		n.stored.Pause = script.Control{Version: int64(tokenAt(c.pausedAt)), Since: msAt(c.pausedAt)}
-		if got := historyOf(thrice(n)).PauseIgnoredBy(); got != c.want {
-			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
-		}
-	}
-}

@@ -97,7 +97,7 @@ func tokenOf(owner string) uint64 {
 const (
 	byA            = "ql1:A/x.s0.c"
 	byB            = "ql1:B/x.s0.c"
-	byOldRelease   = "ql1:A/x"
+	withoutSuffix  = "ql1:A/x"
 	withCheckpoint = "ql1:A/x.k.c"
 )
 

@@ -3,7 +3,6 @@ package ledger
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -83,13 +82,4 @@ func (h *JobHistory) Last() (TickStatus, bool) {
 		}
 	}
 	return TickStatus{}, false
-}
-
-// MayBeExactlyOnce reports whether the job's last run had a checkpoint, although h.ExactlyOnce is
-// false. Either WithExactlyOnce was just removed, or the job still has that option on a replica of
-// v0.5.0. That version does not store the flag ExactlyOnce, and erases the flag whenever it stores
-// the job's schedule.
-func (h *JobHistory) MayBeExactlyOnce() bool {
-	last := slices.IndexFunc(h.Ticks, func(t TickStatus) bool { return t.Token != 0 })
-	return !h.ExactlyOnce && last >= 0 && h.Ticks[last].hasCheckpoint
 }

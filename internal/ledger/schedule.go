@@ -66,8 +66,8 @@ func WasScheduled(jobs []*script.Job, description string, at int64) bool {
 	}
 	var ran, storesSchedule bool
 	for _, t := range ticks {
-		byFirstRelease := t.Record.State == script.StateRun && isFromEarlierVersion(t.Record.Owner)
-		ran = ran || byFirstRelease
+		storesNothingElse := t.Record.State == script.StateRun && lacksSuffix(t.Record.Owner)
+		ran = ran || storesNothingElse
 		storesSchedule = storesSchedule || t.Result.Outcome != "" || script.PromisesResult(t.Record.State)
 	}
 	return ran && !storesSchedule

@@ -46,8 +46,8 @@ func TestHasStaleRecord(t *testing.T) {
 // is as old as the tick.
 func TestRunOfTheFirstReleaseShowsThatATickWasScheduled(t *testing.T) {
 	t.Parallel()
-	oldRun := committed("06:00", byOldRelease).inState(script.StateRun)
-	oldSkip := committed("05:00", byOldRelease).inState(script.StateSkip)
+	oldRun := committed("06:00", withoutSuffix).inState(script.StateRun)
+	oldSkip := committed("05:00", withoutSuffix).inState(script.StateSkip)
 	for _, c := range []struct {
 		name  string
 		ticks []storedTick

@@ -83,8 +83,7 @@ type TickStatus struct {
 
 	Unattended bool // Owed, but perhaps no replica has the job
 
-	hasCheckpoint  bool // the run moves a checkpoint
-	earlierVersion bool // the tick was claimed by a version that ignores pauses
+	hasCheckpoint bool // the run moves a checkpoint
 }
 
 // setOwner sets the fields that follow from the owner token of the tick's claim.
@@ -92,7 +91,6 @@ func (t *TickStatus) setOwner(owner string) {
 	t.Replica = vote.Identity(owner)
 	t.Manual = IsManual(owner)
 	t.Rerun = IsRerun(owner)
-	t.earlierVersion = isFromEarlierVersion(owner)
 	t.hasCheckpoint = HasCheckpoint(owner)
 	t.Origin = originOf(owner)
 }

@@ -37,7 +37,7 @@ type ScheduleConflict struct {
 
 // A ConflictSide is one schedule of a ScheduleConflict.
 type ConflictSide struct {
-	Replica  string // one replica that has it; "" for a replica of an earlier version
+	Replica  string // one replica that has it; "" if that is unknown
 	Schedule string // the description
 }
 

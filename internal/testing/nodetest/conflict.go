@@ -16,11 +16,10 @@ type replacement struct {
 	name     string
 	age      int // of the announcing replica
 	written  int // when the other schedule was stored
-	writerAt int // when a replica of this version last replaced a schedule; equals written if named
+	writerAt int // when a schedule was last replaced; equals written if the writer is known
 	theirAge int
-	seen     [2]int // the last two sightings of an unnamed writer
-	oldEnd   int    // of a stored conflict; 0 for none
-	wantEnd  int    // 0 if no conflict is in force
+	oldEnd   int // of a stored conflict; 0 for none
+	wantEnd  int // 0 if no conflict is in force
 }
 
 var replacements = []replacement{
@@ -31,26 +30,18 @@ var replacements = []replacement{
 	{name: "a stale write", age: 600, written: 60, writerAt: 60, theirAge: 60},
 	{name: "a young replica extends a conflict", age: 1, oldEnd: -1, wantEnd: -2},
 	{name: "a young replica revives no conflict", age: 1, oldEnd: 1},
-
-	{name: "the third sighting", age: 11, writerAt: 1, seen: [2]int{10, 5}, wantEnd: -5},
-	{name: "the third hourly sighting", age: 121, writerAt: 60, seen: [2]int{120, 60}, wantEnd: -95},
-	{name: "the second sighting", age: 60, writerAt: 5, theirAge: 55, seen: [2]int{9000, 5}},
-	{name: "sightings too close", age: 60, writerAt: 1, seen: [2]int{10, 4}},
-	{name: "a sighting before the announcer", age: 9, writerAt: 1, seen: [2]int{10, 5}},
-	{name: "sightings too far apart", age: 600, writerAt: 60, seen: [2]int{200, 60}},
-	{name: "a sighting shortens no conflict", age: 1, writerAt: 1, oldEnd: -50, wantEnd: -50},
+	{name: "an unknown writer proves no conflict", age: 60, writerAt: 5, theirAge: 55},
+	{name: "an unknown writer shortens no conflict", age: 1, writerAt: 1, oldEnd: -50, wantEnd: -50},
 }
 
 // conflictCases test conflict.lua.
 var conflictCases = func() []testCase {
 	all := []testCase{
-		{"the writer and its sightings are stored", func(f *fixture) {
-			written := f.now()
-			f.Data.SetHash(f.keys.Hash, map[string]string{"plan": fmt.Sprint(written, " 8 0 theirs"),
+		{"the writer is stored", func(f *fixture) {
+			f.Data.SetHash(f.keys.Hash, map[string]string{"plan": fmt.Sprint(f.now(), " 8 0 theirs"),
 				"writer": "1 2 3 4 before"}, week)
 			f.announceAs(script.Announcer{Replica: "web 1", Age: time.Second}, script.Watch)
-			f.wantHash(f.keys.Hash, "writer",
-				fmt.Sprintf("%d 1000 4 %d web 1", f.ticks(0).ScheduleSince, written))
+			f.wantHash(f.keys.Hash, "writer", fmt.Sprintf("%d 1000 0 0 web 1", f.ticks(0).ScheduleSince))
 		}},
 		{"a request is watched until it has a result", func(f *fixture) {
 			for owner, letter := range map[string]byte{"ql1:me/1": script.Done,
@@ -147,8 +138,7 @@ func (r replacement) check(f *fixture) {
 	now := f.now()
 	ago := func(minutes int) int64 { return now - int64(minutes)*60_000 }
 	fields := map[string]string{"plan": fmt.Sprint(ago(r.written), " 8 0 every\nhour"),
-		"writer": fmt.Sprintf("%d %d %d %d web 2", ago(r.writerAt), r.theirAge*60_000,
-			ago(r.seen[0]), ago(r.seen[1]))}
+		"writer": fmt.Sprintf("%d %d 3 4 web 2", ago(r.writerAt), r.theirAge*60_000)}
 	if r.oldEnd != 0 {
 		fields["conflict"] = fmt.Sprint(ago(r.oldEnd), " 1 a 1 b 1 c 1 d")
 	}

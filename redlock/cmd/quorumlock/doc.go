@@ -26,8 +26,8 @@
 // With -json, names are not shortened, and errors go to standard error as text. These keys appear
 // only if they apply:
 //
-//   - A job has pause, with since, by, reason and ignored_by. With WithExactlyOnce it has
-//     exactly_once, owed_ticks, oldest_owed and owed_cause.
+//   - A job has pause, with since, by and reason. With WithExactlyOnce it has exactly_once,
+//     owed_ticks, oldest_owed and owed_cause.
 //   - A tick has manual, rerun, waits_for_run, owed, next_retry and the time given_up. The cause of
 //     a missed tick is source, slot or quorum.
 //   - A list has joining, off and unsafe_with. A planned deploy has joining, warnings and

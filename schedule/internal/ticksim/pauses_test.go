@@ -161,10 +161,7 @@ func (c *checker) checkPauseRecord(job string, readAt time.Time, got schedule.Pa
 			return got.By == a.identity() && got.Reason == a.reason()
 		})
 	}
-	switch id := (tickID{job, readAt.UnixMilli()}); {
-	case got.IgnoredBy != "":
-		c.failAround(id, now, "has a pause that names an earlier version: %+v", got)
-	case !ok:
+	if id := (tickID{job, readAt.UnixMilli()}); !ok {
 		c.failOrExcusePause(id, now, fmt.Sprintf("has the wrong pause in its history: %+v", got))
 	}
 }

@@ -1,0 +1,14 @@
+package ledger
+
+import "strings"
+
+// ClaimSuffix ends the owner token of every claim, before any suffix that RequestOwner adds. It
+// tells a claim from another holder of a lock. Stored records can also have a token without it.
+const ClaimSuffix = ".c"
+
+// lacksSuffix reports whether an owner token has no suffix such as ClaimSuffix. A token ends in
+// "<identity>/<random part><suffix>". A suffix starts with a dot, and the random part has none. The
+// replica's identity may contain dots, so only the text after the last slash counts.
+func lacksSuffix(owner string) bool {
+	return owner != "" && !strings.Contains(owner[strings.LastIndexByte(owner, '/')+1:], ".")
+}
