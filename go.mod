@@ -12,6 +12,7 @@ require (
 	github.com/robfig/cron/v3 v3.0.1
 	github.com/yuin/gopher-lua v1.1.1
 	golang.org/x/sys v0.50.0
+	golang.org/x/time v0.9.0
 	pgregory.net/rapid v1.3.0
 )
 

@@ -38,6 +38,8 @@ require (
 	gorm.io/gorm v1.31.2
 )
 
+require golang.org/x/time v0.11.0 // indirect
+
 require (
 	dario.cat/mergo v1.0.2 // indirect
 	filippo.io/edwards25519 v1.2.0 // indirect

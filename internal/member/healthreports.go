@@ -3,7 +3,7 @@ package member
 import (
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"golang.org/x/time/rate"
 )
 
 // A node's health may change reportBurst times before it is reported only once per reportInterval.
@@ -19,7 +19,7 @@ const (
 // The fields after limit are guarded by member.mu.
 type healthReports struct {
 	m     *member
-	limit redisnode.RateLimit
+	limit *rate.Limiter
 
 	held  []error     // at most the last two changes
 	timer *time.Timer // calls flush; nil while changes are reported at once
@@ -47,7 +47,7 @@ func (r *healthReports) holdIfFrequent(change error) bool {
 		if !r.m.HasConnections() || r.m.closed || r.limit.Allow() {
 			return false
 		}
-		r.timer = time.AfterFunc(r.limit.Reserve(), r.flush)
+		r.timer = time.AfterFunc(r.limit.Reserve().Delay(), r.flush)
 	}
 	if len(r.held) == 2 {
 		r.held = nil
@@ -70,6 +70,6 @@ func (r *healthReports) flush() {
 	defer m.mu.Unlock()
 	r.timer = nil
 	if len(r.held) > 0 && !m.closed {
-		r.timer = time.AfterFunc(r.limit.Reserve(), r.flush)
+		r.timer = time.AfterFunc(r.limit.Reserve().Delay(), r.flush)
 	}
 }

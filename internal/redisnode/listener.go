@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"golang.org/x/time/rate"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 )
@@ -21,7 +22,7 @@ import (
 type redisListener struct {
 	node    *RedisNode
 	onEvent func(Event)
-	redials RateLimit
+	redials *rate.Limiter
 
 	mu            sync.Mutex
 	changes       map[string]channelChange // unsent changes, by channel
@@ -45,7 +46,7 @@ const (
 
 func newRedisListener(node *RedisNode, onEvent func(Event)) *redisListener {
 	l := &redisListener{node: node, onEvent: onEvent,
-		redials: RateLimit{Burst: listenerRedialBurst, Interval: maxListenerBackoff},
+		redials: rate.NewLimiter(rate.Every(maxListenerBackoff), listenerRedialBurst),
 		changes: make(map[string]channelChange), unsubscribing: make(map[string]int),
 		wake: make(chan struct{}, 1), moves: node.failover.moves.Load()}
 	l.lifetime, l.cancel = context.WithCancel(context.Background())
@@ -122,7 +123,7 @@ func (l *redisListener) run() {
 // limitRedials pauses after an error if there have been many. go-redis dials after each, and a
 // server may close every connection that it has confirmed.
 func (l *redisListener) limitRedials() {
-	if delay := l.redials.Reserve(); delay > 0 {
+	if delay := l.redials.Reserve().Delay(); delay > 0 {
 		clock.Sleep(l.lifetime, delay)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"golang.org/x/time/rate"
 )
 
 // tcpRetryInterval is the time between two attempts to reach a host that does not answer.
@@ -18,7 +19,7 @@ const tcpRetryInterval = 200 * time.Millisecond
 // lock could expire meanwhile, although the partition has healed. The attempts add no TLS
 // handshake, and the kernel of a stalled server answers the first.
 func withTCPRetries(dial redis.DialHook) redis.DialHook {
-	limit := &RateLimit{Burst: 2, Interval: tcpRetryInterval}
+	limit := rate.NewLimiter(rate.Every(tcpRetryInterval), 2)
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
