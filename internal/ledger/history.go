@@ -4,9 +4,9 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -68,8 +68,8 @@ func mergeRecords(jobs []*script.Job, newest int, requested []int64) JobHistory 
 	snapshot := Snapshot{nodes: jobs}
 	m := newMerger(jobs, newest, requested)
 	h := JobHistory{
-		Schedule:     truncate(m.schedule.Description),
-		Zones:        truncate(m.schedule.Zones),
+		Schedule:     storedText(m.schedule.Description),
+		Zones:        storedText(m.schedule.Zones),
 		ExactlyOnce:  m.schedule.ExactlyOnce,
 		Former:       latestFormerSchedules(jobs),
 		Conflict:     mergeConflicts(jobs),
@@ -82,8 +82,8 @@ func mergeRecords(jobs []*script.Job, newest int, requested []int64) JobHistory 
 		HasRunLock:   len(m.runningTicks) > 0,
 		partial:      m.newPartialRead(snapshot),
 	}
-	h.Pause.By = truncate(h.Pause.By)
-	h.Pause.Reason = truncate(h.Pause.Reason)
+	h.Pause.By = storedText(h.Pause.By)
+	h.Pause.Reason = storedText(h.Pause.Reason)
 	if since := m.completeSince(); since != math.MaxInt64 {
 		h.Since = time.UnixMilli(since).UTC()
 	}
@@ -170,7 +170,7 @@ func (m *merger) listTicks(waiting, queued []time.Time, drop script.Control) (ti
 		// enough, because a time without any record can have that status too.
 		isClosedAsMissed := tick.Status == StatusMissed && tick.Token != 0
 		if isClosedAsMissed && drop.Since <= at && at < drop.Until {
-			tick.DroppedBy = truncate(drop.By)
+			tick.DroppedBy = storedText(drop.By)
 		}
 		m.fillRetry(&tick)
 		tick.Offset = storedOffset(len(m.nodes),
@@ -180,8 +180,8 @@ func (m *merger) listTicks(waiting, queued []time.Time, drop script.Control) (ti
 		// that one node still has a record of 08:00. That single record decides nothing, so the
 		// list would end in an unknown tick.
 		if tick.Status != StatusUnknown || at > since || tick.Waiting || requested {
-			tick.Replica = truncate(tick.Replica)
-			tick.Err = truncate(tick.Err)
+			tick.Replica = storedText(tick.Replica)
+			tick.Err = storedText(tick.Err)
 			ticks = append(ticks, tick)
 		}
 	}
@@ -197,10 +197,5 @@ func (r Snapshot) Owed() Owed { return MergeJob(r.nodes, MaxTicks).Owed }
 // maxStoredText exceeds the length of any identity, schedule or error that a replica stores.
 const maxStoredText = 256
 
-// truncate limits the length of a stored text, which another program may have written.
-func truncate(text string) string {
-	if len(text) <= maxStoredText {
-		return text
-	}
-	return strings.ToValidUTF8(text[:maxStoredText], "")
-}
+// storedText limits the length of a stored text, which another program may have written.
+func storedText(text string) string { return safetext.Prefix(text, maxStoredText) }

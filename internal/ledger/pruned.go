@@ -120,7 +120,7 @@ func (n nodeHistory) prunedSpans(listed []TickStatus, drop script.Control) (span
 		s := PrunedSpan{TickStatus{At: timeOf(stored.First), Status: statusByKind[stored.Kind]},
 			timeOf(stored.Last), stored.Count}
 		if s.Status == StatusFailed {
-			s.Err = truncate(stored.Cause)
+			s.Err = storedText(stored.Cause)
 		} else if cause, err := strconv.ParseUint(stored.Cause, 10, 8); err == nil {
 			s.Cause = Cause(cause)
 		}

@@ -163,8 +163,8 @@ func mergeConflicts(jobs []*script.Job) (newest script.ScheduleConflict) {
 		return script.ScheduleConflict{}
 	}
 	for i, side := range newest.Sides {
-		newest.Sides[i].Replica = truncate(side.Replica)
-		newest.Sides[i].Schedule = truncate(side.Schedule)
+		newest.Sides[i].Replica = storedText(side.Replica)
+		newest.Sides[i].Schedule = storedText(side.Schedule)
 	}
 	if newest.Sides[0].Schedule > newest.Sides[1].Schedule {
 		slices.Reverse(newest.Sides[:])

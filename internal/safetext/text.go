@@ -57,6 +57,17 @@ func Quoted(text string) string {
 // cutMark replaces the middle of a shortened text.
 const cutMark = " [...] "
 
+// Prefix returns the first bytes of a text, at most limit, without splitting a character.
+func Prefix(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	for limit > 0 && !utf8.RuneStart(text[limit]) {
+		limit--
+	}
+	return text[:limit]
+}
+
 // Shorten returns valid UTF-8 of at most limit bytes, which must leave room for a mark. It cuts the
 // middle of a longer text, because an error begins with the operation and ends with the cause.
 func Shorten(text string, limit int) string {

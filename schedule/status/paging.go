@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
 // pageSize is how many jobs a page lists. It keeps the page below 300 KB if each row has maxBars
@@ -29,7 +31,7 @@ type listState struct {
 func parseListState(query url.Values) listState {
 	page, _ := strconv.Atoi(query.Get("page")) // the largest int if the number is too large
 	return listState{day: strings.EqualFold(query.Get("view"), "day"),
-		query: truncate(query.Get("q")), number: max(page, 1)}
+		query: safetext.Prefix(query.Get("q"), maxText), number: max(page, 1)}
 }
 
 // listURL returns the address of the list in this state.

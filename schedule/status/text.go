@@ -2,7 +2,6 @@ package status
 
 import (
 	"fmt"
-	"unicode/utf8"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
@@ -16,17 +15,5 @@ func excerpt(text string) string {
 	if len(text) <= maxText {
 		return safetext.Text(text)
 	}
-	return fmt.Sprintf("%s... (%d bytes)", safetext.Text(truncate(text)), len(text))
-}
-
-// truncate returns at most maxText bytes of a text, without splitting a character.
-func truncate(text string) string {
-	if len(text) <= maxText {
-		return text
-	}
-	end := maxText
-	for end > maxText-utf8.UTFMax && !utf8.RuneStart(text[end]) {
-		end--
-	}
-	return text[:end]
+	return fmt.Sprintf("%s... (%d bytes)", safetext.Text(safetext.Prefix(text, maxText)), len(text))
 }
