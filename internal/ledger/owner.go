@@ -9,8 +9,8 @@ import (
 )
 
 // The owner token of a manual run or a rerun ends in one of these suffixes. The random part of a
-// token contains no dot, so it cannot be mistaken for a suffix. Earlier versions ignore the
-// suffixes, because [vote.Identity] cuts a token at its last slash.
+// token contains no dot, so it cannot be mistaken for a suffix. [vote.Identity] ignores the
+// suffixes, because it cuts a token at its last slash.
 const (
 	manualSuffix = ".m"
 	rerunSuffix  = ".r"

@@ -14,8 +14,8 @@ import (
 // An Offset says how long WithSpread delays a tick. The tick's time without that delay is called
 // its period: with an offset of 10 minutes, the period of 08:00 is due at 08:10.
 //
-// The zero value means that the offset is unknown. A manual run has no period, and earlier versions
-// did not always store the offset.
+// The zero value means that the offset is unknown. A manual run has no period, and a stored token
+// may lack the offset.
 type Offset struct {
 	Delay time.Duration
 	Known bool
@@ -23,9 +23,9 @@ type Offset struct {
 
 // offsetPrefix returns the text that precedes the offset's seconds in an owner token.
 //
-// A rerun uses ".p", because ".s" in a rerun's token cannot be trusted. Version v0.5.0 wrote the
-// job's offset at the time of the rerun after ".s". If WithSpread had changed since the tick, that
-// was not the tick's offset.
+// A rerun uses ".p", because ".s" in a rerun's token cannot be trusted. In stored reruns, ".s"
+// precedes the job's offset at the time of the rerun. If WithSpread had changed since the tick,
+// that is not the tick's offset.
 func offsetPrefix(rerun bool) string {
 	if rerun {
 		return ".p"

@@ -43,9 +43,9 @@ func (r Snapshot) ScheduleSince(description string) time.Time {
 //   - The tick has no result.
 //   - No later tick has been committed.
 //
-// Replicas of the library's first release store no schedule. So the first condition also counts as
-// met if such a replica has run the job. This exception ends once a later release has run the job
-// too, because that release has stored its schedule.
+// Stored runs whose tokens have no suffix come without a schedule. So the first condition also
+// counts as met if the job has such a run. This exception ends with the first run that has or
+// promises a result, because that run has stored its schedule.
 func WasScheduled(jobs []*script.Job, description string, at int64) bool {
 	r := Snapshot{nodes: jobs}
 	var ticks []script.Tick

@@ -13,9 +13,8 @@ import (
 // precedes ClaimSuffix. Every claim of the job has the suffix, even a claim that starts no run.
 //
 // Other jobs commit the state script.StateOnce or script.StateTry to say that a result will follow.
-// A run without a run lock must not use those states, because earlier releases expect a run lock
-// with them. A replica of an earlier release would find no lock, and report the run as lost at
-// once.
+// A run without a run lock must not use those states, because other replicas expect a run lock with
+// them. Such a replica would find no lock, and report the run as lost at once.
 const UnlockedSuffix = ".u"
 
 // An UnlockedRun is a run that holds no run lock.

@@ -98,8 +98,8 @@ func parseAddr(addr string) (*redis.Options, string, error) {
 	return nil, "", badAddress(addr, problem)
 }
 
-// normalize trims an address, and replaces Valkey's schemes with those of Redis. A node then has a
-// name that earlier releases can read in a handle or a list of nodes.
+// normalize trims an address, and replaces Valkey's schemes with those of Redis. A node then has
+// the same name in handles and in lists of nodes, whichever scheme a client uses.
 func normalize(addr string) string {
 	const byteOrderMark = "\ufeff" // some editors begin a file with it
 	addr = strings.TrimPrefix(strings.TrimSpace(addr), byteOrderMark)

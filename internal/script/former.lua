@@ -1,7 +1,7 @@
 -- former: remembers the former schedules of a job, so that a new schedule keeps the ticks that it
 -- shares with them. This fragment is prepended to announce.lua, after conflict.lua.
 --
--- It uses two fields of the job's hash, which earlier versions ignore. Times are in ms.
+-- It uses two fields of the job's hash. Times are in ms.
 --   first   the ticks of the stored schedule count only after this time, as from a row's Since; or
 --           'stopped' if the row is deleted or invalid
 --   former  a line for each former schedule, newest first: the time after which its ticks count,

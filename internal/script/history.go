@@ -25,7 +25,7 @@ type StoredSchedule struct {
 	Keep        int           // the minimum number of ticks to keep
 	Grace       time.Duration // how long after its scheduled time a tick may still start
 	Description string        // the schedule as text
-	Zones       string        // see ticktime.EncodeZones; earlier versions store none
+	Zones       string        // see ticktime.EncodeZones; "" if none are stored
 	ExactlyOnce bool          // the job has a checkpoint
 }
 

@@ -2,8 +2,7 @@
 -- release.lua and leave.lua.
 --
 -- A notification is a message on the client's channel, with four fields:
---   - the client's position: 1 for the first in the queue, 3 for the last (0 comes from await.lua,
---     and 2 from earlier versions);
+--   - the client's position: 1 for the first in the queue, 3 for the last (0 comes from await.lua);
 --   - the last ten characters of the first client's channel;
 --   - when the first client started waiting;
 --   - the owner token of the released lock, or another text that all nodes send for this event.

@@ -13,8 +13,8 @@ var owedText string
 // Owed stores an OwedReport or a GivenUp, without a lock.
 var Owed = newScriptWithMany("owed", owedText, shape{keys: 1, args: 2, ownKeys: 1, ownArgs: 2})
 
-// exactlyOncePrefix starts the zones of a job with a checkpoint. Earlier versions read it as a
-// damaged zone, and remove it when they announce the job. So it does not outlast a rollback.
+// exactlyOncePrefix starts the zones of a job with a checkpoint. A replica that announces the job
+// without a checkpoint removes it.
 const exactlyOncePrefix = ",once;"
 
 // MaxListed is how many ticks a TickList names, and MaxCounted is how many it counts.

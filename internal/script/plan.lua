@@ -7,9 +7,9 @@
 -- argument, '@', the job's time zones and a newline come first, if it has any.
 --
 -- The field plan holds the time, ms, since which this node has had the schedule, followed by the
--- schedule. The field zones holds the time in plan, followed by the zones. Earlier versions replace
--- plan alone, and the different times then show that the zones are stale. For the format of the
--- zones, see Spec.Zones in schedule/internal/spec, and exactlyOncePrefix in owed.go.
+-- schedule. The field zones holds the time in plan, followed by the zones. If the two times differ,
+-- the zones are stale. For the format of the zones, see Spec.Zones in schedule/internal/spec, and
+-- exactlyOncePrefix in owed.go.
 --
 -- The zones are not in the description, because that of an interval names none, and its wording
 -- must never change. The number of ticks to keep is stored here, so that the commits of many jobs

@@ -9,8 +9,7 @@
 -- number of a ledger.Cause, or the first line of an error, or empty.
 --
 -- A full list ends with the line 'since:MISS,LOST,FAIL'. It has a time for each kind, ms, from
--- which no span of that kind was displaced. Earlier versions ignore that line, and drop it when
--- they write.
+-- which no span of that kind was displaced. A stored list may lack that line.
 local maxSpans, spanGap = 8, 600000
 
 -- firstToEnd returns the index of the span that ends first.

@@ -3,7 +3,7 @@
 --
 -- A late copy can show an earlier call until the next write. It starts no run.
 --
--- It is not stored as a run result, which earlier releases would take for the end of the run.
+-- It is not stored as a run result, which readers would take for the end of the run.
 --
 -- KEYS  1 hash with the fencing counter and the ticks
 -- ARGV  1 the tick's scheduled time, ms

@@ -21,9 +21,8 @@ const (
 	StateSkip = "skip" // no replica runs it, because the previous run was in progress
 	StateMiss = "miss" // no replica ran it, and none will
 
-	// StatePause means that no replica runs the tick, because the job is paused. Earlier versions
-	// do not know this state. It is therefore followed by a result with OutcomeSkip and the error
-	// text StatePause.
+	// StatePause means that no replica runs the tick, because the job is paused. It is followed by a
+	// result with OutcomeSkip and the error text StatePause, because a peek reads only that.
 	StatePause = "pause"
 )
 

@@ -72,10 +72,10 @@ func DecodeZones(stored string) (zones []*time.Location) {
 	return zones
 }
 
-// ReleasedZones returns the zone of a job for which the nodes store no zones. Earlier versions
-// store it only in the description of the schedule, whose wording never changes: "every day at
-// 03:00, Europe/Berlin, until ...".
-func ReleasedZones(description string) []*time.Location {
+// DescribedZones returns the zone of a job for which the nodes store no zones. It is then only in
+// the description of the schedule, whose wording never changes: "every day at 03:00, Europe/Berlin,
+// until ...".
+func DescribedZones(description string) []*time.Location {
 	for _, part := range strings.Split(description, ", ")[1:] {
 		if at, err := time.Parse("local time (-07:00 in January)", part); err == nil {
 			_, offset := at.Zone()
