@@ -27,6 +27,7 @@ func TestSuitesPrintTheirTables(t *testing.T) {
 		"hot":      {run{duration: moment, only: " 100/s"}, "TryLock, 100/s quorumlock 2 "},
 		"election": {run{rounds: 5, policy: "volatile-lru"}, "20 quorumlock 0 0"},
 		"burst":    {run{rounds: 1, jobs: 3, only: "1 ms"}, "3 jobs, 1 ms Scheduler 3"},
+		"growth":   {run{jobs: 1, only: "lists"}, "Client.Lists, beside n clients 1"},
 		"idle":     {run{duration: moment}, "service, with scrapes and RepeatUnfinished"},
 	} {
 		t.Run(suite, func(t *testing.T) {

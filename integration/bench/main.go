@@ -27,7 +27,7 @@ import (
 // suites are the measurements, by name. Each returns its table, even if it fails.
 var suites = map[string]func(context.Context, *run) (report.Table, error){
 	"locks": locks, "handoff": handoffs, "election": elections,
-	"idle": idle, "elector": electors, "burst": bursts, "hot": hotName,
+	"idle": idle, "elector": electors, "burst": bursts, "hot": hotName, "growth": growth,
 	"gocron": func(ctx context.Context, r *run) (report.Table, error) {
 		return schedulers.MeasurePrograms(ctx, r.progress)
 	},
@@ -40,7 +40,8 @@ var suites = map[string]func(context.Context, *run) (report.Table, error){
 	},
 }
 
-const suiteNames = "locks, handoff, hot, election, burst, idle, schedulers, gocron or elector"
+const suiteNames = "locks, handoff, hot, election, burst, idle, growth, schedulers, gocron" +
+	" or elector"
 
 const (
 	defaultNodes = 5
@@ -63,15 +64,16 @@ type run struct {
 type progressFunc func(format string, args ...any)
 
 func main() {
+	runAsCommand()
 	r := run{libraries: peers.All()}
 	suite := flag.String("suite", "locks", suiteNames)
 	flag.IntVar(&r.rounds, "rounds", 0, "locks, handoff: rounds (default 5); election: 300; burst: 3")
 	flag.DurationVar(&r.duration, "for", 0, "locks, handoff: one turn (default 700ms); idle: 15m;"+
 		" hot: one turn (default 11s)")
-	flag.StringVar(&r.only, "case", "", "locks, handoff, hot, burst: only cases whose names"+
-		" contain this")
+	flag.StringVar(&r.only, "case", "", "locks, handoff, hot, burst, growth: only cases whose"+
+		" names contain this")
 	flag.IntVar(&r.replicas, "replicas", 0, "idle: replicas (default 3)")
-	flag.IntVar(&r.jobs, "jobs", 0, "burst: jobs (default 1000); idle: 10")
+	flag.IntVar(&r.jobs, "jobs", 0, "burst: jobs (default 1000); idle: 10; growth: the smaller size")
 	flag.StringVar(&r.policy, "policy", "", "locks, handoff, hot, election, burst, idle, elector: the"+
 		" servers' maxmemory-policy, such as volatile-lru (default noeviction)")
 	flag.Parse()
