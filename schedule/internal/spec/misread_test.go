@@ -35,6 +35,8 @@ func TestAMisreadCrontabIsRefusedWithItsRemedyAndStillHasASpec(t *testing.T) {
 		"CRON_TZ= @daily":         "name the zone",
 		"TZ=UTC */90 * * * *":     "@every 90m",
 		"*/90 * * January *":      "a smaller step",
+		"@EVERY 50ms":             "a longer interval",
+		"@every 1.5s":             "",
 		"*/60 */24 * * *":         "",
 		"*/45 * * * *":            "",
 		"0 0 9 ? * 1-5":           "",

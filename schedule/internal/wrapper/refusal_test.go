@@ -18,6 +18,10 @@ func TestNewJobAndUpdateRefuseAMisreadOrHugeInput(t *testing.T) {
 			"0 0 9 ? * 2":    "MON-FRI",
 			"0 9, 18 * * *":  "9,18",
 			"*/90 * * * *":   "@every 90m",
+			"@every 0s":      "a longer interval",
+			"@every 50ms":    "a longer interval",
+			"@every 500ms":   "gocron.DurationJob",
+			"@every 1.5s":    "gocron.DurationJob",
 
 			strings.Repeat("1,", 2500) + "1 * * * *": "the limit is 4096",
 		} {
@@ -32,6 +36,12 @@ func TestNewJobAndUpdateRefuseAMisreadOrHugeInput(t *testing.T) {
 		f.wantRemedy(err, "the limit is 16384")
 		f.UntilMinute(1.5)
 		f.WantRunsAfter(0, time.Minute)
+	})
+}
+
+func TestAComputedIntervalMayLoseAFractionOfASecond(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		f.program("a").add(gocron.CronJob("@every "+(time.Hour/7).String(), false), 0)
 	})
 }
 
