@@ -54,7 +54,8 @@ func TestAfterStartAOneTimeJobThatAnotherCouldBeMistakenForNeedsAName(t *testing
 		p := f.program("a")
 		for _, task := range []gocron.Task{gocron.NewTask(remindCustomer, "anna"),
 			gocron.NewTask(remindCustomer, f.Context(), "anna"), emptyTask(), gocron.NewTask(p.work)} {
-			for _, when := range []gocron.JobDefinition{f.oneTimeAt(time.Hour), f.atMinutesOneAndTwo()} {
+			for _, when := range []gocron.JobDefinition{f.oneTimeAt(time.Hour), f.atMinutesOneAndTwo(),
+				f.oneTimeAt(24*time.Hour - 1), f.oneTimeAt(24*time.Hour - time.Millisecond)} {
 				_, err := p.NewJob(when, task)
 				f.wantRemedy(err, "gocron.WithName")
 			}
