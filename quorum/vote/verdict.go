@@ -38,7 +38,7 @@ func (v Verdict) String() string {
 	return [...]string{"undecided", "won", "held", "split", "no quorum"}[v]
 }
 
-// Decide counts the votes. Every verdict except Undecided is final: no pending reply can change it.
+// Decide counts the votes. No pending reply can change any verdict except Undecided.
 //
 // The verdict is Held only if one other client has a majority. Refusals that name different clients
 // do not add up, because none of those clients holds the lock, and perhaps none ever will.
@@ -107,7 +107,7 @@ const (
 
 // Stand reports whether the contender with this owner token leads a split vote. The contender with
 // the most nodes leads, and the random part of the token breaks a tie. Contenders that see the same
-// votes thus agree on one leader. Contenders that see different votes may both believe that they
+// votes thus agree on who leads. Contenders that see different votes may both believe that they
 // lead, so each must call Stand again after every reply.
 //
 // The standing is Unclear while pending replies could change it. A failed node counts for no
