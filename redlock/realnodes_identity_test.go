@@ -57,9 +57,10 @@ const replicationSection = `# Replication\r\n(.+\r\n)*`
 
 // infoForms are the ways in which INFO can have a run_id, but lack a master_replid.
 var infoForms = map[string]infoEdit{
-	"only a role":              replacing(replicationSection, "# Replication\r\nrole:master\r\n"),
-	"an empty master_replid":   replacing(`master_replid:\w+`, "master_replid:"),
-	"a master_replid of zeros": replacing(`master_replid:\w+`, "master_replid:"+strings.Repeat("0", 40)),
+	"only a role":            replacing(replicationSection, "# Replication\r\nrole:master\r\n"),
+	"an empty master_replid": replacing(`master_replid:\w+`, "master_replid:"),
+	"a master_replid of zeros": replacing(`master_replid:\w+`, "master_replid:"+strings.Repeat("0",
+		40)),
 }
 
 // An editedFixture has one node whose INFO is edited. The node's address points to the current
@@ -253,9 +254,12 @@ func TestRealAnUnsafeServerIsRefusedUnlessTheGuardIsOff(t *testing.T) {
 		"no section and no run_id": {replacing(replicationSection+`|run_id:\w+\r\n`, ""), "nor run_id"},
 		"a run_id of zero":         {replacing(`master_replid:\w+|(run_id:)\w+`, "${1}0"), "nor run_id"},
 		"an unknown section":       {func(string) string { return "ERR unknown section" }, "denies INFO"},
-		"no INFO":                  {func(string) string { return "ERR unknown command 'info'" }, "denies INFO"},
-		"Garnet":                   {replacing("# Server\r\n", "${0}garnet_version:1.0.50\r\n"), "it is Garnet"},
-		"Upstash":                  {replacing("# Server\r\n", "${0}upstash_version:1.13.3\r\n"), "it is Upstash"},
+		"no INFO": {func(string) string { return "ERR unknown command 'info'" },
+			"denies INFO"},
+		"Garnet": {replacing("# Server\r\n", "${0}garnet_version:1.0.50\r\n"),
+			"it is Garnet"},
+		"Upstash": {replacing("# Server\r\n", "${0}upstash_version:1.13.3\r\n"),
+			"it is Upstash"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

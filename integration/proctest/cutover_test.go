@@ -83,7 +83,8 @@ func buildWithTakeOver(t *testing.T) programBuild {
 	long.Test(t)
 	dir := t.TempDir()
 	var copies []string
-	for _, file := range []string{"../move/takeover.go", "testdata/gocron/main.go", "testdata/gocron/cutover.go"} {
+	for _, file := range []string{"../move/takeover.go", "testdata/gocron/main.go",
+		"testdata/gocron/cutover.go"} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

@@ -20,8 +20,8 @@ type AsideAnswer struct {
 }
 
 // ExecAside sends each node its element of commands, outside the queues and the restart guard. A
-// failure opens no circuit breaker and starts no backoff. A node that is known to fail is not asked.
-// ExecAside blocks as Survey does.
+// failure opens no circuit breaker and starts no backoff. A node that is known to fail is not
+// asked. ExecAside blocks as Survey does.
 func (g *Group) ExecAside(ctx context.Context, commands []*redisnode.Command) []AsideAnswer {
 	return g.ExecEarly(ctx, commands, 1<<len(g.members)-1, func(int, AsideAnswer) {})
 }

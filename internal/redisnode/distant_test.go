@@ -45,8 +45,9 @@ func TestASilentHandshakeWithADistantNodeCostsNoHeldLock(t *testing.T) {
 // After many refusals, the client fails some requests without sending them. Those take no time, so
 // they must not count as the node's shortest round trip.
 //
-// The order of goroutines decides how many connections the client has, and about one order in twenty
-// costs another handshake. A wrong round trip costs one in every order, so the best try counts.
+// The order of goroutines decides how many connections the client has, and about one order in
+// twenty costs another handshake. A wrong round trip costs one in every order, so the best try
+// counts.
 func TestASilentHandshakeWithADistantNodeDelaysNoCallAfterRefusals(t *testing.T) {
 	t.Parallel()
 	const limit = time.Second

@@ -77,11 +77,12 @@ func TestALearnedSentinelMustShareAMemberWithTheGroup(t *testing.T) {
 		learned *mockSentinel
 		refused bool
 	}{
-		"it is known":               {learned: &mockSentinel{id: "b"}},
-		"it knows a sentinel":       {learned: &mockSentinel{id: "new", peer: "a"}},
-		"it watches the primary":    {learned: &mockSentinel{primary: "p", replicas: "0"}},
-		"it shows nothing":          {learned: &mockSentinel{}, refused: true},
-		"it has only other members": {&mockSentinel{id: "x", peer: "y", primary: "z", replicas: "2"}, true},
+		"it is known":            {learned: &mockSentinel{id: "b"}},
+		"it knows a sentinel":    {learned: &mockSentinel{id: "new", peer: "a"}},
+		"it watches the primary": {learned: &mockSentinel{primary: "p", replicas: "0"}},
+		"it shows nothing":       {learned: &mockSentinel{}, refused: true},
+		"it has only other members": {&mockSentinel{id: "x", peer: "y", primary: "z", replicas: "2"},
+			true},
 	} {
 		listed := &mockSentinel{id: "a", peer: "b", primary: "p", replicas: "2"}
 		err := connectToSentinel(t, groupAt(t, listed.start(t)), c.learned.start(t))
@@ -119,7 +120,8 @@ func TestARepeatedLoginIsBlankedBeforeGoRedisReadsIt(t *testing.T) {
 	} {
 		for split := range len(reply) {
 			bounds, stream := replyBounds{left: MaxPipelineReply}, []byte(reply+"+OK\r\n")
-			if err := errors.Join(bounds.consume(stream[:split]), bounds.consume(stream[split:])); err != nil {
+			if err := errors.Join(bounds.consume(stream[:split]),
+				bounds.consume(stream[split:])); err != nil {
 				t.Fatal(err)
 			}
 			got := string(stream)

@@ -13,6 +13,6 @@
 // may be valid, issues larger tokens, and does not count as read for the tick.
 //
 // [CheckWarning] compares the rule by which clients call each other's lists unsafe with the same
-// decisions. They then warn, and refuse the later list. The model does not cover which list that is;
-// the tests of package redlock do.
+// decisions. They then warn, and refuse the later list. The model does not cover which list that
+// is; the tests of package redlock do.
 package lists

@@ -19,9 +19,9 @@
 // a new dataset.
 //
 // A loss of data can erase the number of servers. It is safe only with min-replicas-to-write, with
-// the list of the sentinels or the cluster ([Config.Listed]), or if the old primary stops before its
-// address moves, and stays stopped. Redis counts the replicas for that setting, and can count more
-// of them than a client does; see [Config.MinReplicas].
+// the list of the sentinels or the cluster ([Config.Listed]), or if the old primary stops before
+// its address moves, and stays stopped. Redis counts the replicas for that setting, and can count
+// more of them than a client does; see [Config.MinReplicas].
 //
 // # What the model leaves out
 //

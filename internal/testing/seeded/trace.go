@@ -20,9 +20,9 @@ import (
 
 // Simulate calls run in a new synctest bubble, and returns the violations that run has found. A
 // goroutine that stays blocked is a violation too, and so is a refused list of nodes. If there are
-// violations, the trace stays in the directory for temporary files, and the first line of the result
-// names its file. The trace also stays after a data race, and if a panic or a timeout ends the
-// process.
+// violations, the trace stays in the directory for temporary files, and the first line of the
+// result names its file. The trace also stays after a data race, and if a panic or a timeout ends
+// the process.
 func Simulate(t *testing.T, seed uint64, run func(*Trace) []string) (violations []string) {
 	file, err := os.CreateTemp("", fmt.Sprintf("quorumlock-seed-%d-*.trace", seed))
 	if err != nil {
@@ -63,8 +63,8 @@ type Trace struct {
 	refused string // the first line that shows a refused list of nodes
 }
 
-// refusal returns a violation if a client has refused its list of nodes. All clients of a simulation
-// have the same nodes, so no fault may cause that.
+// refusal returns a violation if a client has refused its list of nodes. All clients of a
+// simulation have the same nodes, so no fault may cause that.
 func (t *Trace) refusal() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
