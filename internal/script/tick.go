@@ -22,7 +22,7 @@ const (
 	StateMiss = "miss" // no replica ran it, and none will
 
 	// StatePause means that no replica runs the tick, because the job is paused. It is followed by a
-	// result with OutcomeSkip and the error text StatePause, because a peek reads only that.
+	// result with OutcomeSkip and the error text StatePause, which tells it from a skipped tick.
 	StatePause = "pause"
 )
 
