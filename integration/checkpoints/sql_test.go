@@ -129,6 +129,20 @@ func testMissingTable(f *fixture) {
 	f.exec("DROP TABLE quorumlock_checkpoints")
 }
 
+// testLateCreation starts a new service before its database answers.
+func testLateCreation(f *fixture) {
+	table := f.table + "_late"
+	store := f.configure(sqlcheckpoint.Config{Dialect: f.dialect, Table: table})
+	ended, cancel := context.WithCancel(f.ctx)
+	cancel()
+	f.wantError(store.CreateTable(ended), "cannot create table")
+	f.want(point(0), 0)
+
+	f.exec("DROP TABLE " + table) // an empty table must not replace a lost one
+	_, err := store.Load(f.ctx, jobs(1, point(1)))
+	f.wantError(err, "cannot read table")
+}
+
 func testConcurrentCreation(f *fixture) {
 	const replicas = 4
 	if f.pool == nil {

@@ -26,11 +26,7 @@ func main() {
 	db := must(sql.Open("pgx", os.Getenv("DATABASE_URL")))
 	db.SetMaxIdleConns(10)                  // the default of 2 makes bursts of ticks reconnect
 	db.SetConnMaxLifetime(30 * time.Second) // leave a read-only server after a failover
-	_, err := db.Exec(`SELECT pg_advisory_xact_lock(1); -- replicas may start at the same time
-		CREATE TABLE IF NOT EXISTS invoices (job text, since timestamptz, until timestamptz)`)
-	if err != nil {
-		log.Print(err)
-	}
+	go migrate(db)
 
 	addrs := []string{"127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"}
 	client := must(redlock.New(redlock.Config{Addrs: addrs, Prefix: "shop:"}))
@@ -47,6 +43,18 @@ func main() {
 	<-ctx.Done()
 	stop()
 	if err := scheduler.Shutdown(context.Background()); err != nil {
+		log.Print(err)
+	}
+}
+
+// migrate creates the table of invoices as soon as the database answers.
+func migrate(db *sql.DB) {
+	for ; ; time.Sleep(5 * time.Second) {
+		_, err := db.Exec(`SELECT pg_advisory_xact_lock(1); -- replicas may start at the same time
+			CREATE TABLE IF NOT EXISTS invoices (job text, since timestamptz, until timestamptz)`)
+		if err == nil {
+			return
+		}
 		log.Print(err)
 	}
 }

@@ -42,9 +42,9 @@ import (
 // Done between two scheduled times. The first period then starts at the result of periodStart,
 // instead of at Done.
 //
-// Suppose that the tick of 11:00 of an hourly job has written an invoice for 10:00 to 11:00. An
-// operator deletes the invoice, and lowers Done to 10:20. If the repeated tick covered only the
-// time from 10:20, no invoice would cover the first 20 minutes.
+// Suppose that the tick of 11:00 of an hourly job has written statistics for 10:00 to 11:00. An
+// operator lowers Done to 10:20, and the repeated tick overwrites them. If that tick covered only
+// the time from 10:20, the statistics would lack the first 20 minutes.
 func (p plan) splitsPeriod(c Checkpoint) bool {
 	// The call of isBackfilling excludes a checkpoint that only looks like a request. Suppose that
 	// an hourly row returns from an absence with a Since of 11:00. Its Next is then 11:00, and its
