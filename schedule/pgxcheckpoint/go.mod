@@ -7,7 +7,7 @@ replace github.com/quorumlock/quorumlock => ../..
 
 require (
 	github.com/jackc/pgx/v5 v5.14.1
-	github.com/quorumlock/quorumlock v0.0.0-20261230000440-9145f68f84e9
+	github.com/quorumlock/quorumlock v0.0.0-20270105151217-b8c5063189b7
 )
 
 require (
