@@ -25,7 +25,7 @@ require (
 	github.com/moby/moby/client v0.6.2
 	github.com/prometheus/client_golang v1.23.2
 	github.com/quorumlock/quorumlock v0.0.0-20270105151217-b8c5063189b7
-	github.com/quorumlock/quorumlock/schedule/otelquorumlock v0.0.0-20270104172756-24beb1a3bedc
+	github.com/quorumlock/quorumlock/schedule/otelquorumlock v0.0.0-20270105151502-6a0108df3075
 	github.com/redis/go-redis/v9 v9.24.1
 	github.com/riverqueue/river v0.51.2
 	github.com/riverqueue/river/riverdriver/riverpgxv5 v0.51.2
@@ -94,7 +94,7 @@ require (
 	github.com/prometheus/common v0.67.5 // indirect
 	github.com/prometheus/otlptranslator v1.0.0 // indirect
 	github.com/prometheus/procfs v0.20.1 // indirect
-	github.com/quorumlock/quorumlock/schedule/pgxcheckpoint v0.0.0-20261228034123-f82699494d93
+	github.com/quorumlock/quorumlock/schedule/pgxcheckpoint v0.0.0-20270105151502-6a0108df3075
 	github.com/quorumlock/quorumlock/schedule/promquorumlock v0.0.0-20270103153158-a1f9b320c7ff
 	github.com/riverqueue/river/riverdriver v0.51.2 // indirect
 	github.com/riverqueue/river/rivershared v0.51.2 // indirect
