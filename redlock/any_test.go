@@ -90,3 +90,24 @@ func TestSlotsThatAreFreedTogetherAreAllTaken(t *testing.T) {
 		f.wantTook(freed, 0, 100*time.Millisecond)
 	})
 }
+
+func TestACallAsksLastForTheSlotsThatItsClientHolds(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		u := f.userAt(time.Millisecond)
+		f.mustLock(u, "connects")
+		began := time.Now()
+		f.mustLock(u, "free")
+		oneRequest := time.Since(began)
+		type method func(context.Context, []string, ...redlock.LockOption) (*redlock.Lock, error)
+		for name, take := range map[string]method{"wait": u.LockAny, "try": u.TryLockAny} {
+			slots := redlock.Slots(name, 16)
+			for range slots {
+				began := time.Now()
+				_, err := take(f.Context(), slots)
+				f.wantErr(err)
+				f.wantTook(began, 0, oneRequest*3/2)
+			}
+		}
+	})
+}
