@@ -271,7 +271,7 @@ func TestExtendGivesTheNodeOfALoserAFullTTL(t *testing.T) {
 				l := f.mustLock(u, "order", redlock.WithoutRenewal())
 				time.Sleep(at - time.Since(began))
 				f.wantErr(l.Extend(f.Context()))
-				time.Sleep(ttl * 8 / 10)
+				time.Sleep(ttl * 7 / 10) // past the first TTL, and before the lock confirms its keys
 				f.wantKeys("order", 3)
 			})
 		})
