@@ -35,7 +35,7 @@ type busyReply struct{}
 func (busyReply) Error() string { return "BUSY Redis is busy running a script" }
 func (busyReply) RedisError()   {}
 
-// Resume needs no handshake, so its client has not yet read how much the server has replicated.
+// The client that resumes is new, so it must first read how much the server has replicated.
 func TestFirstRequestOfAClientDoesNotTakeARebootForAPromotion(t *testing.T) {
 	t.Parallel()
 	for name, connect := range map[string]func(*fakenode.Node) redisnode.Node{

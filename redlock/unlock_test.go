@@ -183,7 +183,7 @@ func TestUnlockReportsKeysThatAMajorityLost(t *testing.T) {
 func TestUnlockSucceedsIfTheKeysExpireWhileItIsInTransit(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 1, func(f *fixture) {
-		u := f.user(redlock.Config{})
+		u := f.user(redlock.Config{DriftFactor: 0.01}) // the key outlasts the validity by only 12 ms
 		l := f.mustLock(u, "k", redlock.WithoutRenewal(), redlock.WithTTL(time.Second))
 		time.Sleep(l.Remaining() - time.Millisecond)
 		f.nodes[0].Faults().DelayRequests(fakenode.Fixed(100 * time.Millisecond))

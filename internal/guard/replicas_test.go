@@ -141,3 +141,41 @@ func TestHeldLocksSurviveASecondQuarantineOfTheSamePrimary(t *testing.T) {
 		wantNil(t, c.run(c.extend("held"))[0].Err)
 	})
 }
+
+// A request that asks for no vote needs no handshake. So its client has not yet read how much the
+// server has replicated, when the reply makes it admit the dataset.
+func TestRequestWithoutAHandshakeDoesNotTakeARebootForAPromotion(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *fakenode.Node) {
+		server.ShowReplicas(1, 0)
+		holder := newClient(t, service, server)
+		wantNil(t, holder.admit())
+		wantNil(t, holder.vote("held"))
+		server.FailOver()
+		server.Reboot()
+
+		c := newClient(t, service, server)
+		wantText(t, c.run(c.extend("held"))[0].Err, "may have been promoted")
+		time.Sleep(time.Minute)
+		wantText(t, newClient(t, service, server).vote("other"), "may have been promoted")
+	})
+}
+
+// The new record counts no servers, so only the client remembers that the node can fail over.
+func TestAddressIsStillCheckedAfterAnOperatorAdmitsAnEmptyPrimary(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *fakenode.Node) {
+		server.ShowReplicas(1, 0)
+		c := newClient(t, service, server)
+		wantNil(t, c.admit())
+		successor := server.FailOver()
+		server.RestartEmpty()
+		time.Sleep(time.Second)
+		wantNil(t, newClient(t, cli, server).admit())
+		wantNil(t, c.check())
+
+		c.route.MoveTo(successor)
+		c.checkAddress()
+		if !c.logged("has moved") {
+			t.Errorf("got the warnings %q, want one that the node has moved", c.log)
+		}
+	})
+}
