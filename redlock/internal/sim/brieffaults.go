@@ -95,8 +95,12 @@ func (cl *cluster) briefFaults(r *rand.Rand) []briefFault {
 	})
 }
 
-// restartLater is a briefFault that ends with a restart from an older snapshot.
+// restartLater is a briefFault that ends with a restart. With LateMessages, the node loads an older
+// snapshot. Other scenarios check that a used handle fails, and a snapshot can restore its key.
 func (cl *cluster) restartLater(n *fakenode.Node) (what string, end func()) {
+	if !cl.LateMessages {
+		return "the time before a restart", func() { cl.restart(n) }
+	}
 	snapshot := n.Snapshot()
 	return "the time that a restart will forget", func() {
 		cl.beforeLoss(n)
