@@ -18,6 +18,7 @@ type growthScene struct {
 	policy string // the servers' maxmemory-policy, if it matters
 	setUp  func(*growthRig) error
 	steps  []growthStep
+	tries  int // how often the steps run, of which the cheapest counts; default 1
 }
 
 // A growthStep is one row of the table.
@@ -31,7 +32,7 @@ const (
 	linear   = 12 // the limit of a step whose work grows with the size
 	constant = 2  // the limit of a step that does the same at each size
 
-	constantTries = 3
+	operatorTries = 3
 )
 
 // growth is the suite of that name.
@@ -40,8 +41,8 @@ func growth(ctx context.Context, r *run) (report.Table, error) {
 		Title: "Cost at ten times the size",
 		Method: fmt.Sprintf("Each scene runs at the sizes n and 10n, on %d new nodes. A step counts"+
 			" all that happens until %v after its end. A step with the limit %d does the same at both"+
-			" sizes; the least of %d tries counts, which leaves out periodic work.",
-			growthNodes, afterStep, constant, constantTries),
+			" sizes. For an operator's call, the least of %d tries counts, which leaves out periodic work.",
+			growthNodes, afterStep, constant, operatorTries),
 		Columns: []report.Column{{Name: "step", Text: true}, {Name: "n"},
 			{Name: "commands", Help: "at n and 10n, on all nodes, with those in scripts, and SQL."},
 			{Name: "ratio"}, {Name: "limit", Help: "for that ratio; ! if it is exceeded."},
@@ -83,25 +84,20 @@ func (s growthScene) measure(ctx context.Context, r run, n int) (costs []cost, e
 			return nil, fmt.Errorf("%s, n = %d: %w", s.name, n, err)
 		}
 	}
-	for _, step := range s.steps {
-		c, err := step.measure(g)
-		if err != nil {
-			return nil, fmt.Errorf("%s, n = %d: %w", step.name, n, err)
+	// The replicas' periodic work can last for seconds, so a step's tries must not follow each other.
+	costs = make([]cost, len(s.steps))
+	for try := range max(s.tries, 1) {
+		for i, step := range s.steps {
+			c, err := g.costOf(step.do)
+			if err != nil {
+				return nil, fmt.Errorf("%s, n = %d: %w", step.name, n, err)
+			}
+			if try == 0 || c.commands < costs[i].commands {
+				costs[i] = c
+			}
 		}
-		costs = append(costs, c)
 	}
 	return costs, nil
-}
-
-func (s growthStep) measure(g *growthRig) (cost, error) {
-	least, err := g.costOf(s.do)
-	for try := 1; s.limit == constant && try < constantTries && err == nil; try++ {
-		var next cost
-		if next, err = g.costOf(s.do); next.commands < least.commands {
-			least = next
-		}
-	}
-	return least, err
 }
 
 func (s growthStep) row(n int, small, large cost) []string {

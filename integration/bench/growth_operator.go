@@ -33,7 +33,7 @@ var operatorScenes = []growthScene{
 	{name: "source", size: 200, steps: []growthStep{
 		{"a Source with n rows, on 2 replicas", linear, startRows},
 	}},
-	{name: "operator", size: 200, setUp: startResumedRows, steps: []growthStep{
+	{name: "operator", size: 200, setUp: startResumedRows, tries: operatorTries, steps: []growthStep{
 		{"Pause and Resume", constant, func(g *growthRig) error { return g.pauseAndResume(oneJob) }},
 		{"Trigger", constant, func(g *growthRig) error {
 			return errorOf(schedule.Trigger(g.ctx, g.client, oneJob))
