@@ -59,9 +59,9 @@ func TestAWaiterIsWokenByTheRelease(t *testing.T) {
 			a, b := f.admittedClient(cfg), f.newClient(cfg)
 			l := f.mustTryLock(a, "k")
 			got := f.startWaiter(t.Context(), b, "k")
-			// A waiter also retries on a timer, after 1, 3 and 7 s. Between 3 and 7 s, only a
-			// release can wake it.
-			if f.eventually(3200*time.Millisecond, func() bool { return len(got) > 0 }) {
+			// A waiter also retries on a timer, after 1, 3, 7 and 15 s, or up to a quarter sooner. So
+			// between 7 and 11 s, only a release can wake it.
+			if f.eventually(7200*time.Millisecond, func() bool { return len(got) > 0 }) {
 				t.Fatalf("Lock returned before the release: %+v", <-got)
 			}
 			fault(f)
@@ -71,7 +71,9 @@ func TestAWaiterIsWokenByTheRelease(t *testing.T) {
 			f.must(result.err)
 			took := result.at.Sub(freed)
 			t.Logf("woken after %v", took.Round(time.Millisecond))
-			if took > 2*time.Second {
+			// A woken waiter can overtake the release on one node. It then needs the frozen nodes,
+			// and its try may wait for two timeouts.
+			if took > 2*cfg.NodeTimeout+1500*time.Millisecond {
 				t.Errorf("the waiter got the lock %v after the release: only its timer woke it",
 					took)
 			}
