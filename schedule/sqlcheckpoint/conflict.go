@@ -31,8 +31,8 @@ var mysqlConflict = regexp.MustCompile(`\bError (1020|1213)\b`)
 
 // isConflict reports whether a driver's error asks for a repeat of the transaction.
 func isConflict(err error) bool {
-	return hasSQLState(err, serializationFailure) || hasSQLState(err, deadlockDetected) ||
-		(err != nil && mysqlConflict.MatchString(err.Error()))
+	onPostgreSQL := hasSQLState(err, serializationFailure) || hasSQLState(err, deadlockDetected)
+	return onPostgreSQL || (err != nil && mysqlConflict.MatchString(err.Error()))
 }
 
 // repeatConflicts calls transact, and again after a conflictError. It never returns that type.
