@@ -397,6 +397,30 @@ func TestAClientThatStartsInAnOutageChecksBeforeItsFirstLock(t *testing.T) {
 	})
 }
 
+// The nodes lose a new client's first requests. Its first TryLock then has the votes, and waits for
+// the check of the lists.
+func TestCloseEndsAWaitForTheLists(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		for _, n := range f.nodes {
+			n.Faults().LoseRequests(func() bool { return true })
+		}
+		u := f.pod("new", "ABC")
+		time.Sleep(time.Millisecond)
+		for _, n := range f.nodes {
+			n.Faults().Clear()
+		}
+		const closeAfter = 50 * time.Millisecond
+		time.AfterFunc(closeAfter, func() { _ = u.Close() })
+		began := time.Now()
+		_, err := u.TryLock(f.Context(), "k")
+		if took := time.Since(began); took != closeAfter || !errors.Is(err, redlock.ErrClosed) {
+			f.Errorf("got %v after %v, want ErrClosed after %v", err, took, closeAfter)
+		}
+		time.Sleep(time.Minute) // the lost requests time out
+	})
+}
+
 // Each deploy is rolled back once.
 func TestAPlannedChangeIsNeverRefused(t *testing.T) {
 	t.Parallel()

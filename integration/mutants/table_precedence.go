@@ -57,6 +57,15 @@ var precedenceMutants = []Mutant{
 		Run:     "^TestALaterListResumesNoHandle$",
 	},
 	{
+		Name:    "later list: Close passes an unchecked list",
+		Rule:    "a closed client wins no claim that still waited for the lists",
+		File:    "internal/nodelist/gate.go",
+		Old:     " || w.nodes.IsStopped()",
+		New:     "",
+		Package: "./schedule/internal/jobstore",
+		Run:     "^TestStopEndsAClaimThatWaitsForTheLists$",
+	},
+	{
 		Name:    "later list: a refused leader goes on",
 		Rule:    "a later list starts no tick under an Elector",
 		File:    "quorum/lease.go",
