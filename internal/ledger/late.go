@@ -52,7 +52,7 @@ const (
 //   - A tick that any node records as lost is never closed as anything else.
 //   - If a majority has lost its data for the time of the tick, "lost" on one node closes the tick.
 //     A missing report is better than a duplicate.
-//   - A tick is not lost if its record may come from a version that writes no run results.
+//   - A tick is not lost if its record may be of a shape that has no run result.
 //   - A tick with a retry or a rerun on any node was not missed (Q12; see request.go).
 //   - A manual run is never missed, even if its commit failed. A catch-up must not start it.
 //

@@ -23,7 +23,7 @@ type AsideAnswer struct {
 // failure opens no circuit breaker and starts no backoff. A node that is known to fail is not
 // asked. ExecAside blocks as Survey does.
 func (g *Group) ExecAside(ctx context.Context, commands []*redisnode.Command) []AsideAnswer {
-	return g.ExecEarly(ctx, commands, 1<<len(g.members)-1, func(int, AsideAnswer) {})
+	return g.ExecEarly(ctx, commands, g.All(), func(int, AsideAnswer) {})
 }
 
 // ExecEarly is ExecAside for a client whose handshakes may still be running. It calls each with the
@@ -34,7 +34,7 @@ func (g *Group) ExecAside(ctx context.Context, commands []*redisnode.Command) []
 func (g *Group) ExecEarly(
 	ctx context.Context, commands []*redisnode.Command, known vote.Set, each func(int, AsideAnswer),
 ) []AsideAnswer {
-	answers, answered := askEach(ctx, g, 1<<len(g.members)-1,
+	answers, answered := askEach(ctx, g, g.All(),
 		func(m *member, ctx context.Context) (AsideAnswer, bool) {
 			var answer AsideAnswer
 			if !known.Has(m.index) {

@@ -15,7 +15,7 @@ import (
 
 // This file is one check: it reads the recorded lists, and decides what follows from them.
 
-// Check records the client's list, unless the engine is read-only, and returns all recorded lists,
+// Check records the client's list, unless the client is read-only, and returns all recorded lists,
 // newest first. errs lists the nodes that did not answer. Check blocks for at most twice
 // NodeTimeout, or until ctx ends.
 //

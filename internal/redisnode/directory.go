@@ -158,7 +158,7 @@ var errOtherCluster = errors.New("the server belongs to another cluster now")
 
 // read asks one member for the slot map, on a connection of its own.
 func (d *seedDirectory) read(ctx context.Context, addr string) (slots slotMap, err error) {
-	defer recoverAsError(&err)
+	defer RecoverAsError(&err)
 	client := newShortLivedClient(*d.dialer.optionsFor(ctx, addr, maxSlotRanges))
 	defer client.Close()
 	reply, err := client.Do(ctx, "cluster", "slots").Result()

@@ -156,7 +156,7 @@ func (r *router) run(l, previous *lookup, order lookupOrder) {
 
 // find asks the directory, and recovers from a panic in go-redis or in a user's hook.
 func (r *router) find(order lookupOrder) (server *RedisNode, err error) {
-	defer recoverAsError(&err)
+	defer RecoverAsError(&err)
 	if r.lifetime.Err() != nil {
 		return nil, redis.ErrClosed
 	}
@@ -165,8 +165,8 @@ func (r *router) find(order lookupOrder) (server *RedisNode, err error) {
 	return r.directory.findPrimary(ctx, r.primary.Load(), order)
 }
 
-// recoverAsError turns a panic into an error. It must be deferred.
-func recoverAsError(err *error) {
+// RecoverAsError turns a panic in a user's client into an error. It must be deferred.
+func RecoverAsError(err *error) {
 	if p := recover(); p != nil {
 		*err = fmt.Errorf("the node's client panicked: %v", p)
 	}
