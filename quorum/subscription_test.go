@@ -214,6 +214,23 @@ func TestOneNodesNotificationWakesAWaiter(t *testing.T) {
 	})
 }
 
+// A closing client first shortens its keys, and deletes them when its work has returned.
+func TestEachReleaseOfOneLockWakesAWaiter(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		sub := f.subscribe("k")
+		defer sub.Close()
+		out := f.mustAcquire("k")
+		for _, keep := range []time.Duration{ttl / 2, 0} {
+			f.enqueue(sub, "k")
+			out.Hold.Release(keep, nil)
+			if took, _ := awaitWake(sub); took != 0 {
+				t.Errorf("woke %v after the release that keeps the keys for %v, want at once", took, keep)
+			}
+			time.Sleep(time.Millisecond) // until all nodes have notified
+		}
+	})
+}
+
 // A waiter may have missed a notification while the connection was down.
 func TestReconnectWakesAWaiter(t *testing.T) {
 	withEngine(t, 1, func(f *fixture) {
