@@ -52,10 +52,12 @@ func TestShardIsRemoved(t *testing.T) {
 	})
 }
 
-// Without CLUSTER NODES, a client cannot see that the servers were removed.
+// Without CLUSTER NODES, a client cannot see that the servers were removed. It uses such a cluster
+// only with min-replicas-to-write.
 func TestControlShardIsRemovedWithoutClusterNodes(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, 2, 1, redisproc.WithACL("user default on nopass ~* &* +@all -cluster|nodes"))
+	s := newScene(t, 2, 1, redisproc.WithConfig("min-replicas-to-write 1"),
+		redisproc.WithACL("user default on nopass ~* &* +@all -cluster|nodes"))
 	l := startLoad(t, s.byAddr(s.Nodes[0], shortTTL))
 	s.removeShard()
 	awaitRefusal(t, l.clients[0], "#removing-redis-replicas")
