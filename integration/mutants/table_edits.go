@@ -58,6 +58,15 @@ var editMutants = []Mutant{
 		Run:     "^TestPeriodComesFromItsRecord$",
 	},
 	{
+		Name:    "edits: a failed commit is recovered although its period has run",
+		Rule:    "a period that has started with another offset gets no attempt at its former time",
+		File:    "schedule/internal/recovery/facts.go",
+		Old:     "v.ranAtAnotherTime(id, reads)",
+		New:     "false",
+		Package: "./schedule/internal/recovery",
+		Run:     "^TestFailedCommitIsNotRecoveredIfItsPeriodHasRunWithAnotherOffset$",
+	},
+	{
 		Name:    "edits: a scan knows only described offsets",
 		Rule:    "a period runs once, whatever its description",
 		File:    "schedule/internal/recovery/period.go",

@@ -124,3 +124,26 @@ func TestPeriodIsCaughtUpOnlyIfItHasNotRunWithAnotherOffset(t *testing.T) {
 		})
 	}
 }
+
+// The commit of 01:00 has reached only the first node, and the second has restarted since. So that
+// tick looks as if it may have started, and a scan keeps it open for a report or an attempt.
+func TestFailedCommitIsNotRecoveredIfItsPeriodHasRunWithAnotherOffset(t *testing.T) {
+	t.Parallel()
+	failed, restarted := node{ticks: committed("01:00", ".s0.c")}, node{restarted: "01:10"}
+	for name, row := range map[string]struct {
+		moved []script.Tick // on the third node
+		want  string
+	}{
+		"the moved tick has a result":    {onlyResult("01:00:29", ".s29.c", script.OutcomeOK), "closed"},
+		"its commit may have failed too": {committed("01:00:29", ".s29.c"), "open"},
+		"another period has a result":    {onlyResult("01:00:29", ".s0.c", script.OutcomeOK), "open"},
+	} {
+		playAs(t, name, func(s *scene) {
+			r := s.at("01:40").newReplica("replica", options{when: halfHourly})
+			nodes := snapshotOf([3]node{failed, restarted, {ticks: row.moved}}, script.Job{})
+			if got := r.outcome(nodes, "01:00"); got != row.want {
+				s.Errorf("got %s, want %s", got, row.want)
+			}
+		})
+	}
+}
