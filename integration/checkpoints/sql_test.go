@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/sqlcheckpoint"
 )
 
@@ -129,19 +130,26 @@ func testMissingTable(f *fixture) {
 	f.exec("DROP TABLE quorumlock_checkpoints")
 }
 
-// testLateCreation starts a new service before its database answers.
-func testLateCreation(f *fixture) {
-	table := f.table + "_late"
-	store := f.configure(sqlcheckpoint.Config{Dialect: f.dialect, Table: table})
+// startEarly gives f a store whose CreateTable has failed, as before the database answers.
+func (f *fixture) startEarly(table string) schedule.CheckpointStore {
 	ended, cancel := context.WithCancel(f.ctx)
 	cancel()
+	store := f.configure(sqlcheckpoint.Config{Dialect: f.dialect, Table: table})
 	f.wantError(store.CreateTable(ended), "cannot create table")
+	return store
+}
+
+// wantLateCreation checks that Load creates the table after a failed CreateTable, but only once.
+func (f *fixture) wantLateCreation(table string) {
+	store := f.startEarly(table)
 	f.want(point(0), 0)
 
 	f.exec("DROP TABLE " + table) // an empty table must not replace a lost one
 	_, err := store.Load(f.ctx, jobs(1, point(1)))
 	f.wantError(err, "cannot read table")
 }
+
+func testLateCreation(f *fixture) { f.wantLateCreation(f.schema + "." + f.table + "_late") }
 
 func testConcurrentCreation(f *fixture) {
 	const replicas = 4
