@@ -1,0 +1,108 @@
+package sqlcheckpoint
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// Schema returns the statement that creates the table unless it exists. Copy it into a migration,
+// or call CreateTable. The table has one row for each job, with times in Unix milliseconds.
+func (s *Store) Schema() string { return s.createStatement(s.table) }
+
+func (s *Store) createStatement(table string) string {
+	return fmt.Sprintf("CREATE TABLE IF NOT EXISTS %s (job %s PRIMARY KEY,"+
+		" done_ms BIGINT NOT NULL, next_ms BIGINT NOT NULL)%s",
+		table, dialects[s.dialect].jobType, dialects[s.dialect].engine)
+}
+
+// CreateTable creates the table unless it exists, in which case it needs no privilege to create
+// one. Several replicas may call it at once. It blocks until the database answers or ctx ends.
+//
+// After an error, a Scheduler may still start. Its ticks wait, and each Load tries again to create
+// the table, until that has succeeded once. If your connections select a schema or a role after
+// they are opened, as with SET or USE, those tries need a schema in Config.Table.
+func (s *Store) CreateTable(ctx context.Context) error {
+	return s.noteCreation(ctx, s.create(ctx, s.db))
+}
+
+// createLate repeats a failed CreateTable.
+func (s *Store) createLate(ctx context.Context) error {
+	switch {
+	case s.hasOwnSchema():
+		return s.CreateTable(ctx)
+	case s.found.Load() != nil:
+		return nil
+	}
+	return s.noteCreation(ctx, s.createInDefaultSchema(ctx))
+}
+
+var errSchemaSelected = errors.New("the first try has failed, and the connection has selected a" +
+	" schema or a role; restart the replica, or name the schema in Config.Table")
+
+// createInDefaultSchema creates the table, unless the connection may have left its first schema.
+//
+// Suppose that a replica starts at 10:00 while the database is down, and that a request selects its
+// tenant's schema at 10:01. On that connection the table seems to be missing. The other replicas
+// would not use a table in that schema, so ticks would commit twice.
+func (s *Store) createInDefaultSchema(ctx context.Context) error {
+	tx, err := s.db.BeginTx(ctx, nil) // it keeps one connection, also through PgBouncer
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Rollback() }()
+	err = tx.QueryRowContext(ctx, dialects[s.dialect].inDefaultSchema).Scan(new(any), new(any))
+	if errors.Is(err, sql.ErrNoRows) {
+		return errSchemaSelected
+	}
+	if err != nil {
+		return err
+	}
+	if err := s.create(ctx, tx); err != nil {
+		return err
+	}
+	return tx.Commit()
+}
+
+// A querier is a sql.DB or a sql.Tx.
+type querier interface {
+	ExecContext(context.Context, string, ...any) (sql.Result, error)
+	QueryRowContext(context.Context, string, ...any) *sql.Row
+}
+
+// create creates the table, unless the connection's search path has it.
+//
+// Suppose that the table is in public, and that its user gets a schema at 10:00. PostgreSQL's IF NOT
+// EXISTS looks only at that first schema of the path. A replica that starts at 10:05 would create a
+// second table there, while the running replicas keep the first.
+func (s *Store) create(ctx context.Context, db querier) error {
+	table := *cmp.Or(s.found.Load(), &s.table)
+	if query := dialects[s.dialect].inPath; query != "" && !strings.Contains(table, ".") {
+		err := db.QueryRowContext(ctx, fmt.Sprintf(query, table)).Scan(new(any))
+		if !errors.Is(err, sql.ErrNoRows) {
+			return err // nil if the table exists
+		}
+	}
+	_, err := db.ExecContext(ctx, s.createStatement(table))
+	return err
+}
+
+// noteCreation records whether the table exists after a try to create it, which has returned err.
+// If it does not, the result explains err.
+func (s *Store) noteCreation(ctx context.Context, err error) error {
+	if err == nil {
+		_, _ = s.findTable(ctx) // before the service uses the pool; the next query tries again
+	}
+	// Despite IF NOT EXISTS, the statement fails without the privilege, on a standby, and on
+	// PostgreSQL if a concurrent statement commits the table first.
+	exists := err == nil || (s.accepts(ctx, dialects[s.dialect].probe) && s.hasTable(ctx))
+	s.uncreated.Store(!exists)
+	if exists {
+		return nil
+	}
+	return cmp.Or(s.dialectError(ctx, err),
+		fmt.Errorf("sqlcheckpoint: cannot create table %s: %w", s.table, err))
+}
