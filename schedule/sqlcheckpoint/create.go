@@ -6,7 +6,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"strings"
 )
 
 // Schema returns the statement that creates the table unless it exists. Copy it into a migration,
@@ -22,11 +21,18 @@ func (s *Store) createStatement(table string) string {
 // CreateTable creates the table unless it exists, in which case it needs no privilege to create
 // one. Several replicas may call it at once. It blocks until the database answers or ctx ends.
 //
-// After an error, a Scheduler may still start. Its ticks wait, and each Load tries again to create
-// the table, until that has succeeded once. If your connections select a schema or a role after
-// they are opened, as with SET or USE, those tries need a schema in Config.Table.
+// On PostgreSQL, it refuses to hide a table of that name that the user can write to, and that is in
+// a later schema of the search path. Load then fails too. Name the right schema in Config.Table.
+//
+// After another error, a Scheduler may still start. Its ticks wait, and each Load tries again to
+// create the table, until that has succeeded once. If your connections select a schema or a role
+// after they are opened, as with SET or USE, those tries need a schema in Config.Table.
 func (s *Store) CreateTable(ctx context.Context) error {
-	return s.noteCreation(ctx, s.create(ctx, s.db))
+	err := s.checkHidesNone(ctx, s.db)
+	if err == nil {
+		_, err = s.db.ExecContext(ctx, s.createStatement(*cmp.Or(s.found.Load(), &s.table)))
+	}
+	return s.noteCreation(ctx, err)
 }
 
 // createLate repeats a failed CreateTable.
@@ -54,6 +60,9 @@ func (s *Store) createInDefaultSchema(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = tx.Rollback() }()
+	if err := s.checkHidesNone(ctx, tx); err != nil {
+		return err
+	}
 	err = tx.QueryRowContext(ctx, dialects[s.dialect].inDefaultSchema).Scan(new(any), new(any))
 	if errors.Is(err, sql.ErrNoRows) {
 		return errSchemaSelected
@@ -61,7 +70,7 @@ func (s *Store) createInDefaultSchema(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.create(ctx, tx); err != nil {
+	if _, err := tx.ExecContext(ctx, s.Schema()); err != nil {
 		return err
 	}
 	return tx.Commit()
@@ -69,36 +78,43 @@ func (s *Store) createInDefaultSchema(ctx context.Context) error {
 
 // A querier is a sql.DB or a sql.Tx.
 type querier interface {
-	ExecContext(context.Context, string, ...any) (sql.Result, error)
 	QueryRowContext(context.Context, string, ...any) *sql.Row
 }
 
-// create creates the table, unless the connection's search path has it.
+var errWouldHide = errors.New("name the right schema in Config.Table")
+
+// checkHidesNone returns errWouldHide if a new table would hide one that the user can write to.
 //
 // Suppose that the table is in public, and that its user gets a schema at 10:00. PostgreSQL's IF NOT
 // EXISTS looks only at that first schema of the path. A replica that starts at 10:05 would create a
-// second table there, while the running replicas keep the first.
-func (s *Store) create(ctx context.Context, db querier) error {
-	table := *cmp.Or(s.found.Load(), &s.table)
-	if query := dialects[s.dialect].inPath; query != "" && !strings.Contains(table, ".") {
-		err := db.QueryRowContext(ctx, fmt.Sprintf(query, table)).Scan(new(any))
-		if !errors.Is(err, sql.ErrNoRows) {
-			return err // nil if the table exists
-		}
+// second table there, while the running replicas keep the first. Nor may it use the table in public,
+// which can be another service's.
+func (s *Store) checkHidesNone(ctx context.Context, db querier) error {
+	query := dialects[s.dialect].hiddenSchema
+	if query == "" || s.hasOwnSchema() || s.found.Load() != nil {
+		return nil
 	}
-	_, err := db.ExecContext(ctx, s.createStatement(table))
-	return err
+	var schema string
+	switch err := db.QueryRowContext(ctx, fmt.Sprintf(query, s.table)).Scan(&schema); {
+	case errors.Is(err, sql.ErrNoRows):
+		return nil
+	case err != nil:
+		return err
+	}
+	return fmt.Errorf("it would hide the one in schema %q; %w", schema, errWouldHide)
 }
 
 // noteCreation records whether the table exists after a try to create it, which has returned err.
 // If it does not, the result explains err.
 func (s *Store) noteCreation(ctx context.Context, err error) error {
-	if err == nil {
+	exists := err == nil
+	if exists {
 		_, _ = s.findTable(ctx) // before the service uses the pool; the next query tries again
+	} else if !errors.Is(err, errWouldHide) {
+		// Despite IF NOT EXISTS, the statement fails without the privilege, on a standby, and on
+		// PostgreSQL if a concurrent statement commits the table first.
+		exists = s.accepts(ctx, dialects[s.dialect].probe) && s.hasTable(ctx)
 	}
-	// Despite IF NOT EXISTS, the statement fails without the privilege, on a standby, and on
-	// PostgreSQL if a concurrent statement commits the table first.
-	exists := err == nil || (s.accepts(ctx, dialects[s.dialect].probe) && s.hasTable(ctx))
 	s.uncreated.Store(!exists)
 	if exists {
 		return nil
