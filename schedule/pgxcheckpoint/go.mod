@@ -7,7 +7,7 @@ replace github.com/quorumlock/quorumlock => ../..
 
 require (
 	github.com/jackc/pgx/v5 v5.14.1
-	github.com/quorumlock/quorumlock v0.0.0-20270105203921-93c32b856c7d
+	github.com/quorumlock/quorumlock v0.0.0-20270105204503-7897c22db390
 )
 
 require (
