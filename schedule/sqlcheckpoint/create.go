@@ -19,20 +19,20 @@ func (s *Store) createStatement(table string) string {
 }
 
 // CreateTable creates the table unless it exists, in which case it needs no privilege to create
-// one. Several replicas may call it at once. It blocks until the database answers or ctx ends.
+// one. Several replicas may call it at once. It blocks until the database answers or ctx ends. Call
+// it before the Scheduler starts.
 //
 // On PostgreSQL, it refuses to hide a table of that name that the user can write to, and that is in
-// a later schema of the search path. Load then fails too. Name the right schema in Config.Table.
+// a later schema of the search path. Load then fails too, until you change Config.Table.
 //
 // After another error, a Scheduler may still start. Its ticks wait, and each Load tries again to
 // create the table, until that has succeeded once. If your connections select a schema or a role
 // after they are opened, as with SET or USE, those tries need a schema in Config.Table.
 func (s *Store) CreateTable(ctx context.Context) error {
-	err := s.checkHidesNone(ctx, s.db)
-	if err == nil {
-		_, err = s.db.ExecContext(ctx, s.createStatement(*cmp.Or(s.found.Load(), &s.table)))
-	}
-	return s.noteCreation(ctx, err)
+	return s.create(ctx, func(ctx context.Context) error {
+		_, err := s.db.ExecContext(ctx, s.createStatement(*cmp.Or(s.found.Load(), &s.table)))
+		return err
+	})
 }
 
 // createLate repeats a failed CreateTable.
@@ -43,7 +43,49 @@ func (s *Store) createLate(ctx context.Context) error {
 	case s.found.Load() != nil:
 		return nil
 	}
-	return s.noteCreation(ctx, s.createInDefaultSchema(ctx))
+	return s.create(ctx, s.createInDefaultSchema)
+}
+
+// create calls exec to create the table, and records whether the table then exists.
+func (s *Store) create(ctx context.Context, exec func(context.Context) error) error {
+	err := s.checkHidesNone(ctx)
+	if err == nil {
+		err = exec(ctx)
+		// Despite IF NOT EXISTS, the statement fails without the privilege, on a standby, and on
+		// PostgreSQL if a concurrent statement commits the table first.
+		if err != nil && s.accepts(ctx, dialects[s.dialect].probe) && s.hasTable(ctx) {
+			err = nil
+		}
+	}
+	s.uncreated.Store(err != nil)
+	if err != nil {
+		return cmp.Or(s.dialectError(ctx, err),
+			fmt.Errorf("sqlcheckpoint: cannot create table %s: %w", s.table, err))
+	}
+	_, _ = s.findTable(ctx) // before the service uses the pool; the next query tries again
+	return nil
+}
+
+// checkHidesNone returns an error if a new table would hide one that the user can write to.
+//
+// Suppose that the table is in public, and that its user gets a schema at 10:00. PostgreSQL's IF NOT
+// EXISTS looks only at that first schema of the path. A replica that starts at 10:05 would create a
+// second table there, while the running replicas keep the first. Nor may it use the table in public,
+// which can be another service's.
+func (s *Store) checkHidesNone(ctx context.Context) error {
+	query := dialects[s.dialect].hiddenSchema
+	if query == "" || s.hasOwnSchema() || s.found.Load() != nil {
+		return nil
+	}
+	var schema string
+	switch err := s.db.QueryRowContext(ctx, fmt.Sprintf(query, s.table)).Scan(&schema); {
+	case errors.Is(err, sql.ErrNoRows):
+		return nil
+	case err != nil:
+		return err
+	}
+	return fmt.Errorf("it would hide the one in schema %q; if that one is this service's, name its"+
+		" schema in Config.Table, and otherwise choose another name there", schema)
 }
 
 var errSchemaSelected = errors.New("the first try has failed, and the connection has selected a" +
@@ -60,9 +102,6 @@ func (s *Store) createInDefaultSchema(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = tx.Rollback() }()
-	if err := s.checkHidesNone(ctx, tx); err != nil {
-		return err
-	}
 	err = tx.QueryRowContext(ctx, dialects[s.dialect].inDefaultSchema).Scan(new(any), new(any))
 	if errors.Is(err, sql.ErrNoRows) {
 		return errSchemaSelected
@@ -74,51 +113,4 @@ func (s *Store) createInDefaultSchema(ctx context.Context) error {
 		return err
 	}
 	return tx.Commit()
-}
-
-// A querier is a sql.DB or a sql.Tx.
-type querier interface {
-	QueryRowContext(context.Context, string, ...any) *sql.Row
-}
-
-var errWouldHide = errors.New("name the right schema in Config.Table")
-
-// checkHidesNone returns errWouldHide if a new table would hide one that the user can write to.
-//
-// Suppose that the table is in public, and that its user gets a schema at 10:00. PostgreSQL's IF NOT
-// EXISTS looks only at that first schema of the path. A replica that starts at 10:05 would create a
-// second table there, while the running replicas keep the first. Nor may it use the table in public,
-// which can be another service's.
-func (s *Store) checkHidesNone(ctx context.Context, db querier) error {
-	query := dialects[s.dialect].hiddenSchema
-	if query == "" || s.hasOwnSchema() || s.found.Load() != nil {
-		return nil
-	}
-	var schema string
-	switch err := db.QueryRowContext(ctx, fmt.Sprintf(query, s.table)).Scan(&schema); {
-	case errors.Is(err, sql.ErrNoRows):
-		return nil
-	case err != nil:
-		return err
-	}
-	return fmt.Errorf("it would hide the one in schema %q; %w", schema, errWouldHide)
-}
-
-// noteCreation records whether the table exists after a try to create it, which has returned err.
-// If it does not, the result explains err.
-func (s *Store) noteCreation(ctx context.Context, err error) error {
-	exists := err == nil
-	if exists {
-		_, _ = s.findTable(ctx) // before the service uses the pool; the next query tries again
-	} else if !errors.Is(err, errWouldHide) {
-		// Despite IF NOT EXISTS, the statement fails without the privilege, on a standby, and on
-		// PostgreSQL if a concurrent statement commits the table first.
-		exists = s.accepts(ctx, dialects[s.dialect].probe) && s.hasTable(ctx)
-	}
-	s.uncreated.Store(!exists)
-	if exists {
-		return nil
-	}
-	return cmp.Or(s.dialectError(ctx, err),
-		fmt.Errorf("sqlcheckpoint: cannot create table %s: %w", s.table, err))
 }
