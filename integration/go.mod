@@ -24,7 +24,7 @@ require (
 	github.com/moby/moby/api v1.56.1
 	github.com/moby/moby/client v0.6.2
 	github.com/prometheus/client_golang v1.23.2
-	github.com/quorumlock/quorumlock v0.0.0-20270105204503-7897c22db390
+	github.com/quorumlock/quorumlock v0.0.0-20270105205344-57bbe346be1b
 	github.com/quorumlock/quorumlock/schedule/otelquorumlock v0.0.0-20270105151502-6a0108df3075
 	github.com/redis/go-redis/v9 v9.24.1
 	github.com/riverqueue/river v0.51.2
