@@ -111,6 +111,15 @@ var electorMutants = []Mutant{
 		Run:     "^TestALeaderDoubtsOnlyQueuedCalls$",
 	},
 	{
+		Name:    "a canceled leader drops its marked tick",
+		Rule:    "a leader waits for the answer to a mark that it has sent",
+		File:    "schedule/internal/elector/confirm.go",
+		Old:     "ConfirmLease(request, ",
+		New:     "ConfirmLease(ctx, ",
+		Package: "./schedule/internal/elector",
+		Run:     "^TestAShutdownDuringTheLeadersRoundTripCostsNoTick$",
+	},
+	{
 		Name:    "the leader does not ask the nodes",
 		Rule:    "IsLeader asks a majority of the nodes at each tick",
 		File:    "schedule/internal/elector/tick.go",
