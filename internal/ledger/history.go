@@ -77,7 +77,6 @@ func mergeRecords(jobs []*script.Job, newest int, requested []int64) JobHistory 
 		Waiting:      m.stillWaiting(snapshot.Waiting()),
 		BlockedUntil: snapshot.BlockedUntil(),
 		PrunedUpTo:   snapshot.PrunedUpTo(),
-		spansSince:   snapshot.spansSince(),
 		ReadAt:       timeOf(m.now()),
 		HasRunLock:   len(m.runningTicks) > 0,
 		partial:      m.newPartialRead(snapshot),
@@ -89,7 +88,9 @@ func mergeRecords(jobs []*script.Job, newest int, requested []int64) JobHistory 
 	}
 	drop := newestControl(jobs, dropOf)
 	h.Ticks = m.listTicks(h.Waiting, m.stillWaiting(snapshot.WaitingForRun()), drop)
-	h.Pruned = m.prunedSpans(h.Ticks, drop)
+	pruned := m.prunedSpans(h.Ticks, drop)
+	h.Pruned = pruned.spans
+	h.spansSince = laterSince(snapshot.spansSince(), pruned.since)
 	return h
 }
 

@@ -25,15 +25,30 @@ func (s PrunedSpan) Covers(at time.Time) bool { return !at.Before(s.At) && !at.A
 var statusByKind = map[string]Status{script.StateMiss: StatusMissed,
 	script.OutcomeLost: StatusLost, script.OutcomeFail: StatusFailed}
 
-// prunedSpans returns the job's pruned spans. It adds up the ticks in each node's spans, and
-// returns the spans of the node with the median total. It returns nil unless a majority of the
-// nodes has spans, or is about to have them. Its arguments are the ticks of the merged history, and
-// the record of the job's last DropCatchUp.
+// A spanList has one node's spans, and the times from which that node has displaced none.
+type spanList struct {
+	spans []PrunedSpan
+	since script.SpansSince
+}
+
+// totalSince adds up the ticks of the spans that do not end before the time for their kind.
+func (l spanList) totalSince(since script.SpansSince) (ticks int) {
+	for _, s := range l.spans {
+		if !s.Last.Before(sinceOf(since, s.Status)) {
+			ticks += s.Count
+		}
+	}
+	return ticks
+}
+
+// prunedSpans returns the job's pruned spans, which are those of the median node. It returns none
+// unless a majority of the nodes has spans, or is about to have them. Its arguments are the ticks
+// of the merged history, and the record of the job's last DropCatchUp.
 //
 // One node's count is not reliable. A node that was down while ticks were reported as missed counts
 // too few. A node that was down during their reruns counts ticks that have since succeeded.
-func (m *merger) prunedSpans(listed []TickStatus, drop script.Control) []PrunedSpan {
-	var byNode [][]PrunedSpan
+func (m *merger) prunedSpans(listed []TickStatus, drop script.Control) spanList {
+	var byNode []spanList
 	for _, n := range m.nodes {
 		// A node without spans stays out of byNode, for two reasons:
 		//
@@ -44,14 +59,36 @@ func (m *merger) prunedSpans(listed []TickStatus, drop script.Control) []PrunedS
 		//     that C is silent. B would complete the majority below, and A's outdated span would be
 		//     shown.
 		if n.Job != nil && len(n.Pruned) > 0 {
-			byNode = append(byNode, n.prunedSpans(listed, drop))
+			byNode = append(byNode, spanList{n.prunedSpans(listed, drop), n.SpansSince})
 		}
 	}
 	if len(byNode) == 0 || len(byNode)+m.countAboutToPrune(listed) < vote.Majority(len(m.nodes)) {
-		return nil
+		return spanList{}
 	}
-	slices.SortStableFunc(byNode, func(a, b []PrunedSpan) int { return total(a) - total(b) })
-	return byNode[len(byNode)/2]
+	return medianList(byNode)
+}
+
+// medianList sorts the lists by their numbers of ticks, and returns the median. It first compares
+// the period that all lists still cover.
+//
+// Suppose that a job fails every hour, and that all lists are full. The nodes A and B have counted
+// the ticks of 05:00 to 12:00. C prunes later, and has those of 02:00 to 09:00. All totals are
+// equal, but with C's list the ticks of 10:00 to 12:00 would be in neither a span nor the history.
+func medianList(lists []spanList) spanList {
+	var common script.SpansSince
+	for _, l := range lists {
+		common = laterSince(common, l.since)
+	}
+	slices.SortStableFunc(lists, func(a, b spanList) int {
+		return cmp.Or(a.totalSince(common)-b.totalSince(common), total(a.spans)-total(b.spans))
+	})
+	return lists[len(lists)/2]
+}
+
+// laterSince returns the later time for each kind of span.
+func laterSince(a, b script.SpansSince) script.SpansSince {
+	return script.SpansSince{
+		Miss: max(a.Miss, b.Miss), Lost: max(a.Lost, b.Lost), Fail: max(a.Fail, b.Fail)}
 }
 
 // spansSince returns the times from which a majority of the nodes has displaced no span.
@@ -65,14 +102,16 @@ func (r Snapshot) spansSince() script.SpansSince {
 
 // SpansSince returns the time from which h.Pruned counts every pruned tick that had the given
 // status. Only missed, lost and failed ticks have spans. For any other status, the result is zero.
-func (h JobHistory) SpansSince(status Status) time.Time {
+func (h JobHistory) SpansSince(status Status) time.Time { return sinceOf(h.spansSince, status) }
+
+func sinceOf(since script.SpansSince, status Status) time.Time {
 	switch status {
 	case StatusMissed:
-		return timeOf(h.spansSince.Miss)
+		return timeOf(since.Miss)
 	case StatusLost:
-		return timeOf(h.spansSince.Lost)
+		return timeOf(since.Lost)
 	case StatusFailed:
-		return timeOf(h.spansSince.Fail)
+		return timeOf(since.Fail)
 	}
 	return time.Time{}
 }

@@ -269,10 +269,13 @@ func TestAnIncidentSaysIfLaterFailuresHaveDisplacedItsCount(t *testing.T) {
 			return nil
 		}, schedule.WithHistory(8))
 		p.Start()
-		f.until("04:00:05")
+		f.until("05:00:05")
 		const ticks = "/?ticks=failed&from=2000-01-01T00:10:00Z&to=2000-01-01T00:20:00Z"
 		for _, address := range []string{ticks, ticks + "&do=rerun"} {
-			get(f, p.controls(), address).says("The history of report is complete only since 01:")
+			// The time depends on when each node has last pruned.
+			get(f, p.controls(), address).says("The history of report is complete only since")
 		}
+		get(f, p.controls(), "/?ticks=failed&from=2000-01-01T02:40:00Z&to=2000-01-01T05:01:00Z").
+			says("1 job failed in 10 ticks").lacks("complete only since")
 	})
 }
