@@ -1,6 +1,6 @@
 module github.com/quorumlock/quorumlock/schedule/pgxcheckpoint
 
-go 1.26.0
+go 1.27.0
 
 // Users ignore this line and get the version required below; .ci/install builds with that one.
 replace github.com/quorumlock/quorumlock => ../..
@@ -21,8 +21,8 @@ require (
 	github.com/redis/go-redis/v9 v9.24.1 // indirect
 	github.com/robfig/cron/v3 v3.0.1 // indirect
 	go.uber.org/atomic v1.12.0 // indirect
-	golang.org/x/sync v0.22.0 // indirect
-	golang.org/x/sys v0.50.0 // indirect
-	golang.org/x/text v0.41.0 // indirect
-	golang.org/x/time v0.9.0 // indirect
+	golang.org/x/sync v0.25.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
+	golang.org/x/text v0.45.0 // indirect
+	golang.org/x/time v0.16.0 // indirect
 )
