@@ -205,8 +205,7 @@ func TestTextGroupsNodesWithTheSameError(t *testing.T) {
 		}
 		var names []string
 		for _, e := range f.roundError(err).Unwrap() {
-			var node *redlock.NodeError
-			if errors.As(e, &node) {
+			if node, ok := errors.AsType[*redlock.NodeError](e); ok {
 				names = append(names, node.Node)
 			}
 		}

@@ -120,8 +120,7 @@ func TestASlowObserverDelaysNoLoss(t *testing.T) {
 					n.Faults().Down(true)
 				}
 				_ = f.tryLock(u, "opens the circuit breakers")
-				time.Sleep(time.Until(until) + time.Millisecond)
-				synctest.Wait()
+				synctest.Sleep(time.Until(until) + time.Millisecond)
 				mu.Lock()
 				for _, l := range locks {
 					if at, over := ended[l.Name()]; !over || at.After(until) {

@@ -167,7 +167,6 @@ func (f *fixture) wantLocksFor(p *process, d time.Duration) {
 	f.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		f.warmUp(&p.user)
-		time.Sleep(100 * time.Millisecond)
-		synctest.Wait() // a timeout that is due now comes first
+		synctest.Sleep(100 * time.Millisecond) // a timeout that is due now comes first
 	}
 }

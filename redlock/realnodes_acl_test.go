@@ -133,7 +133,7 @@ func TestRealACL(t *testing.T) {
 		fmt.Fprintln(&used, f.do([]int{i}, "INFO", "commandstats"))
 	}
 	var unused []string
-	for _, word := range strings.Fields(rule) {
+	for word := range strings.FieldsSeq(rule) {
 		command, ok := strings.CutPrefix(word, "+")
 		whole, _, _ := strings.Cut(command, "|") // servers before Redis 7 count only these
 		if ok && !strings.Contains(used.String(), "cmdstat_"+command+":") &&

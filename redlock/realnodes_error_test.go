@@ -161,8 +161,7 @@ func TestRealMisconf(t *testing.T) {
 	f.wantHeld(second)
 	err = second.Unlock(t.Context())
 	wantErr(t, err, redlock.ErrNoQuorum)
-	var round *redlock.RoundError
-	if errors.As(err, &round) {
+	if round, ok := errors.AsType[*redlock.RoundError](err); ok {
 		f.wantNodeErrors(round, 3, "refuses writes")
 	}
 	f.do(upTo(3), "CONFIG", "SET", "save", "")

@@ -785,8 +785,7 @@ func TestWaitersCostLittleAndLeaveNothing(t *testing.T) {
 				})
 			}
 			all.Wait()
-			time.Sleep(3 * time.Second) // subscriptions outlast their waiters by 2 s
-			synctest.Wait()
+			synctest.Sleep(3 * time.Second) // subscriptions outlast their waiters by 2 s
 			for i, n := range f.nodes {
 				if left := n.Listeners(); len(left) != 2 { // one per client, for the health check
 					t.Errorf("node %d: %d channels are subscribed, want 2", i, len(left))

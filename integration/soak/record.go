@@ -82,8 +82,7 @@ func refusedRecord(tick schedule.Tick, err error) record {
 		(r.Why == taken && strings.Contains(r.Text, "skipped:")) {
 		r.Why = skipped
 	}
-	var round *redlock.RoundError
-	if errors.As(err, &round) {
+	if round, ok := errors.AsType[*redlock.RoundError](err); ok {
 		r.Holder = round.Holder
 		for _, node := range round.Errs {
 			r.Silent = append(r.Silent, node.Node)

@@ -127,9 +127,8 @@ type addrParts struct {
 func splitAddr(addr string) (p addrParts) {
 	p.scheme, p.rest = cutScheme(addr)
 	isPath := strings.EqualFold(p.scheme, "unix://") && strings.HasPrefix(p.rest, "/")
-	if at := strings.LastIndexByte(p.rest, '@'); at >= 0 && !isPath {
-		p.userinfo = p.rest[:at]
-		p.rest = p.rest[at+1:]
+	if userinfo, rest, found := strings.CutLast(p.rest, "@"); found && !isPath {
+		p.userinfo, p.rest = userinfo, rest
 		if p.scheme == "" {
 			p.scheme, p.rest = cutScheme(p.rest)
 			p.userWithoutScheme = true

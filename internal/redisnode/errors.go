@@ -26,9 +26,9 @@ func isNoScript(err error) bool {
 //
 //	ERR Error running script (call to f_5d1e): @user_script:41: @user_script: 41: -OOM command not allowed
 func ErrorCode(reply string) string {
-	if index := strings.LastIndex(reply, scriptLinePrefix); index >= 0 &&
+	if _, rest, found := strings.CutLast(reply, scriptLinePrefix); found &&
 		strings.HasPrefix(reply, "ERR Error running") {
-		_, reply, _ = strings.Cut(reply[index+len(scriptLinePrefix):], ": ")
+		_, reply, _ = strings.Cut(rest, ": ")
 		reply = strings.TrimPrefix(reply, "-")
 	}
 	for _, denial := range scriptDenials {

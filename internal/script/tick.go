@@ -43,11 +43,10 @@ type ClaimInfo struct {
 
 // ParseClaim parses the reply of claim.lua. If the letter is Early, only Time is set in the Reply.
 func ParseClaim(text string) (Reply, ClaimInfo, error) {
-	end := strings.LastIndexByte(text, '\n') // a holder's token may contain newlines too
-	if end < 0 {
+	first, second, found := strings.CutLast(text, "\n") // a holder's token may contain newlines too
+	if !found {
 		return Reply{}, ClaimInfo{}, badReply(text)
 	}
-	first, second := text[:end], text[end+1:]
 	var reply Reply
 	var err error
 	if strings.HasPrefix(first, string(rune(Early))) {

@@ -33,11 +33,11 @@ func NewToken(identity string) string {
 // Identity returns the identity in an owner token, or the whole token if another library made it.
 func Identity(token string) string {
 	rest, ours := strings.CutPrefix(token, tokenPrefix)
-	slash := strings.LastIndexByte(rest, '/')
-	if !ours || slash < 0 {
+	identity, _, found := strings.CutLast(rest, "/")
+	if !ours || !found {
 		return token
 	}
-	return rest[:slash]
+	return identity
 }
 
 // winsTie reports whether token a beats token b when both hold the same number of nodes. It

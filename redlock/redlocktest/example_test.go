@@ -35,8 +35,7 @@ func Example() {
 		return
 	}
 	_, err = ours.TryLock(ctx, "nightly report")
-	var round *redlock.RoundError
-	if errors.As(err, &round) {
+	if round, ok := errors.AsType[*redlock.RoundError](err); ok {
 		fmt.Println("held:", errors.Is(err, redlock.ErrHeld), "by", round.Holder)
 	}
 

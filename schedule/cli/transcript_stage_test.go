@@ -149,8 +149,7 @@ func (s *stage) sleepUntil(timeOfDay string) {
 	if s.scrapes != nil {
 		s.scrapes.collectUntil(until, s.replicas)
 	}
-	time.Sleep(time.Until(until))
-	synctest.Wait()
+	synctest.Sleep(time.Until(until))
 }
 
 // at waits until a time, writes what the replicas have said meanwhile, and begins the next step.

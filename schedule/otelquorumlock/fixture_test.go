@@ -58,8 +58,7 @@ func (f *fixture) must(err error) {
 }
 
 func (f *fixture) advance(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 func (f *fixture) client() *redlock.Client {

@@ -108,8 +108,7 @@ func TestGateAdmitsInOrderAndSkipsCallersThatGaveUp(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		if want := []time.Duration{0, 0, 5, 2, 10, 10, 20}; !slices.Equal(waited, want) {
 			t.Errorf("callers waited %v, want %v", waited, want)
 		}

@@ -128,8 +128,7 @@ func (f *fixture) wantHolder(token string) {
 
 // advance advances virtual time and waits until everything that was due has happened.
 func advance(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 // replication returns the answer to INFO replication.

@@ -2,6 +2,7 @@ package nodetest
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -99,9 +100,7 @@ var nodeListCases = []testCase{
 		}
 		fields := map[string]string{"node": fmt.Sprint(now+600_000, " future")}
 		fields["+good"] = written(now)
-		for field, value := range bad {
-			fields[field] = value
-		}
+		maps.Copy(fields, bad)
 		f.Data.SetHash(f.listsKey(), fields, time.Hour)
 		if got := f.lists("new", "", 0, ""); got.Name != "new" || len(got.Lists) != 1 {
 			f.Errorf("got %.200v, want the name new and the good list", fmt.Sprint(got))

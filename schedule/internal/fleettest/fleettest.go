@@ -66,8 +66,7 @@ func WantIs(t *testing.T, err error, matches []error, not ...error) {
 		}
 	}
 	if err != nil {
-		var round *redlock.RoundError
-		if !errors.As(err, &round) {
+		if _, ok := errors.AsType[*redlock.RoundError](err); !ok {
 			t.Errorf("got %v, want a RoundError inside", err)
 		}
 	}

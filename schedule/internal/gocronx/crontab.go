@@ -33,8 +33,8 @@ func stringFields(when gocron.JobDefinition) (values []string) {
 	if v.Kind() != reflect.Struct {
 		return nil
 	}
-	for i := range v.NumField() {
-		if f := v.Field(i); f.Kind() == reflect.String {
+	for _, f := range v.Fields() {
+		if f.Kind() == reflect.String {
 			values = append(values, f.String())
 		}
 	}

@@ -38,7 +38,7 @@ func minute(n float64) time.Time {
 	return time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).Add(time.Duration(n * float64(time.Minute)))
 }
 
-func until(n float64) { time.Sleep(time.Until(minute(n))); synctest.Wait() }
+func until(n float64) { synctest.Sleep(time.Until(minute(n))) }
 
 // A service is one node, a database and replicas, in virtual time. It is their CheckpointStore.
 type service struct {
