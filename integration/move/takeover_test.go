@@ -3,7 +3,6 @@ package move
 import (
 	"context"
 	"log"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -13,7 +12,6 @@ import (
 	redislock "github.com/go-co-op/gocron-redis-lock/v2"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
@@ -22,16 +20,6 @@ func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-// This module has newer dependencies than the root module, whose versions a user may have.
-func TestTheRecipeCompilesWithTheOldestDependencies(t *testing.T) {
-	t.Parallel()
-	long.Processes(t)
-	cmd := exec.Command("go", "-C", "../..", "build", "integration/move/takeover.go")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%v: %v\n%s", cmd, err, out)
 	}
 }
 

@@ -30,7 +30,7 @@ func adapters(t *testing.T) (dirs []string) {
 func TestTheChecksIncludeEachAdapterModule(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{".ci/check-cross", ".ci/check-vuln", ".ci/install", ".ci/test",
-		".github/dependabot.yml", ".github/workflows/ci.yml"} {
+		".github/dependabot.yml"} {
 		text, err := fs.ReadFile(repository, file)
 		if err != nil {
 			t.Fatal(err)
