@@ -27,10 +27,10 @@ require (
 	github.com/moby/moby/api v1.57.1
 	github.com/moby/moby/client v0.6.4
 	github.com/prometheus/client_golang v1.25.0
-	github.com/quorumlock/quorumlock v0.0.0-20270105205344-57bbe346be1b
-	github.com/quorumlock/quorumlock/schedule/otelquorumlock v0.0.0-20270105151502-6a0108df3075
-	github.com/quorumlock/quorumlock/schedule/pgxcheckpoint v0.0.0-20270105151502-6a0108df3075
-	github.com/quorumlock/quorumlock/schedule/promquorumlock v0.0.0-20270103153158-a1f9b320c7ff
+	github.com/quorumlock/quorumlock v0.0.0-20270108091640-49ee5062147b
+	github.com/quorumlock/quorumlock/schedule/otelquorumlock v0.0.0-20270108091640-49ee5062147b
+	github.com/quorumlock/quorumlock/schedule/pgxcheckpoint v0.0.0-20270108091640-49ee5062147b
+	github.com/quorumlock/quorumlock/schedule/promquorumlock v0.0.0-20270108091640-49ee5062147b
 	github.com/redis/go-redis/v9 v9.24.1
 	github.com/riverqueue/river v0.52.0
 	github.com/riverqueue/river/riverdriver/riverpgxv5 v0.52.0

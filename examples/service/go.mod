@@ -11,8 +11,8 @@ replace (
 require (
 	github.com/go-co-op/gocron/v2 v2.23.2
 	github.com/prometheus/client_golang v1.25.0
-	github.com/quorumlock/quorumlock v0.0.0-20270103153158-a1f9b320c7ff
-	github.com/quorumlock/quorumlock/schedule/promquorumlock v0.0.0-20270103153158-a1f9b320c7ff
+	github.com/quorumlock/quorumlock v0.0.0-20270108091640-49ee5062147b
+	github.com/quorumlock/quorumlock/schedule/promquorumlock v0.0.0-20270108091640-49ee5062147b
 )
 
 require (

@@ -7,7 +7,7 @@ replace github.com/quorumlock/quorumlock => ../..
 
 require (
 	github.com/go-co-op/gocron/v2 v2.23.2
-	github.com/quorumlock/quorumlock v0.0.0-20270105151217-b8c5063189b7
+	github.com/quorumlock/quorumlock v0.0.0-20270108091640-49ee5062147b
 	go.opentelemetry.io/otel v1.48.0
 	go.opentelemetry.io/otel/metric v1.48.0
 	go.opentelemetry.io/otel/sdk v1.48.0

@@ -7,7 +7,7 @@ replace github.com/quorumlock/quorumlock => ../..
 
 require (
 	github.com/jackc/pgx/v5 v5.14.1
-	github.com/quorumlock/quorumlock v0.0.0-20270105205344-57bbe346be1b
+	github.com/quorumlock/quorumlock v0.0.0-20270108091640-49ee5062147b
 )
 
 require (
