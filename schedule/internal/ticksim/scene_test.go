@@ -74,7 +74,10 @@ func (s *scene) afterNext(script string, do func(fakenode.Executed)) {
 	for i, n := range s.nodes {
 		n.OnExecuted(func(e fakenode.Executed) {
 			s.checker.onExecuted(i, e)
-			if e.Script == script {
+			// A Trigger at 0.2 ms asks for a run at 1 ms. The nodes refuse a claim before that time,
+			// and the replica claims again. A scene means the claim that can win.
+			isEarly := e.Script == "claim" && strings.HasPrefix(e.Reply, "e ")
+			if e.Script == script && !isEarly {
 				once.Do(func() { do(e) })
 			}
 		})
