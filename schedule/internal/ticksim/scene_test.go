@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -69,15 +70,15 @@ func (s *scene) stop() {
 }
 
 // afterNext calls do once, when any node has next executed a script. It replaces an earlier call.
-func (s *scene) afterNext(script string, do func(fakenode.Executed)) {
+func (s *scene) afterNext(name string, do func(fakenode.Executed)) {
 	var once sync.Once
 	for i, n := range s.nodes {
 		n.OnExecuted(func(e fakenode.Executed) {
 			s.checker.onExecuted(i, e)
 			// A Trigger at 0.2 ms asks for a run at 1 ms. The nodes refuse a claim before that time,
 			// and the replica claims again. A scene means the claim that can win.
-			isEarly := e.Script == "claim" && strings.HasPrefix(e.Reply, "e ")
-			if e.Script == script && !isEarly {
+			isEarly := e.Script == "claim" && strings.HasPrefix(e.Reply, string(rune(script.Early)))
+			if e.Script == name && !isEarly {
 				once.Do(func() { do(e) })
 			}
 		})
