@@ -3,6 +3,7 @@ package cli
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -55,7 +56,7 @@ func TestStatusSelectsByShownLabels(t *testing.T) {
 		}
 		s.call("rerun", "report", "00:01").want(s.T, exitOK)
 		s.call("pause", "report").want(s.T, exitOK)
-		s.advance(11 * time.Second)
+		synctest.Sleep(11 * time.Second)
 		for _, word := range words {
 			s.call("jobs", "-status", word).want(s.T, exitOK, "report")
 		}
@@ -68,7 +69,7 @@ func TestAJobIsAcceptedByItsShownName(t *testing.T) {
 		add := func(name string) {
 			_, err := s.scheduler.Add(name, gocron.CronJob("* * * * *", false), report)
 			s.must(err)
-			s.advance(time.Minute)
+			synctest.Sleep(time.Minute)
 		}
 		long := strings.Repeat("x", 2*maxColumn)
 		shown := shownName(long)

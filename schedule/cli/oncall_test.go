@@ -32,7 +32,7 @@ func withDrill(t *testing.T, crontab string, test func(*drill)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		d := &drill{service: service{T: t, nodes: redlocktest.Start(t, 1)}, crontab: crontab}
-		d.advance(30 * time.Second)
+		synctest.Sleep(30 * time.Second)
 		test(d)
 	})
 }
@@ -56,7 +56,7 @@ func (d *drill) start(task func(context.Context) error) (stop func()) {
 		d.nodes.Node(0).Cut(client) // the process ends
 	})
 	d.Cleanup(stop)
-	d.advance(time.Second)
+	synctest.Sleep(time.Second)
 	return stop
 }
 
@@ -73,7 +73,7 @@ func (d *drill) work(ctx context.Context) error {
 func (d *drill) step(args ...string) {
 	d.Helper()
 	d.call(args...).want(d.T, exitOK)
-	d.advance(time.Second)
+	synctest.Sleep(time.Second)
 }
 
 func (d *drill) wantFinished(want ...string) {
@@ -88,10 +88,10 @@ func (d *drill) wantFinished(want ...string) {
 func TestTheStepsForAFailingJobFinishEachTickOnce(t *testing.T) {
 	withDrill(t, "* * * * *", func(d *drill) {
 		stop := d.start(func(context.Context) error { return errors.New("disk full") })
-		d.advance(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		d.call("why", "sync", "00:01").want(d.T, exitOK, "disk full")
 		d.step("pause", "sync", "disk")
-		d.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		stop()
 		d.start(d.work)
 		d.step("rerun", "sync", "00:01")
@@ -99,7 +99,7 @@ func TestTheStepsForAFailingJobFinishEachTickOnce(t *testing.T) {
 		for _, status := range []string{"failed", "paused"} {
 			d.step("rerun-all", "-since=2h", "-match=sync", "-status="+status, "-yes")
 		}
-		d.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		d.wantFinished("00:01", "00:02", "00:03", "00:04")
 	})
 }
@@ -111,18 +111,18 @@ func TestTheStepsForAHangingRunBringTheJobBack(t *testing.T) {
 			<-d.Context().Done()
 			return nil
 		})
-		d.advance(10 * time.Minute)
+		synctest.Sleep(10 * time.Minute)
 		d.step("pause", "sync")
 		d.step("cancel", "sync")
 		d.call("why", "sync", "00:05").want(d.T, exitOK, "running")
 		stop()
 		d.start(d.work)
-		d.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		d.step("resume", "sync")
 		d.wantFinished()
 		d.step("rerun", "sync", "00:05")
 		d.step("rerun", "sync", "00:10")
-		d.advance(5 * time.Minute)
+		synctest.Sleep(5 * time.Minute)
 		d.wantFinished("00:05", "00:10", "00:15")
 	})
 }
@@ -131,13 +131,13 @@ func TestTheStepsForMissedTicksRerunTheNewestAfterItsGrace(t *testing.T) {
 	withDrill(t, "*/5 * * * *", func(d *drill) {
 		stop := d.start(d.work)
 		stop()
-		d.advance(11 * time.Minute)
+		synctest.Sleep(11 * time.Minute)
 		d.start(d.work)
-		d.advance(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		d.step("rerun-all", "-since=2h", "-yes")
 		d.wantFinished("00:05")
 		d.call("rerun", "sync", "00:10").want(d.T, exitOther, "open", "after its Grace")
-		d.advance(4 * time.Minute)
+		synctest.Sleep(4 * time.Minute)
 		d.step("rerun-all", "-since=2h", "-yes")
 		d.wantFinished("00:05", "00:10", "00:15")
 	})
@@ -147,10 +147,10 @@ func TestTheStepsAfterARestartOfRedisRerunTheLostTicks(t *testing.T) {
 	withDrill(t, "*/5 * * * *", func(d *drill) {
 		d.start(d.work)
 		d.nodes.Node(0).Stop()
-		d.advance(6 * time.Minute)
+		synctest.Sleep(6 * time.Minute)
 		d.call("nodes").want(d.T, exitNoQuorum)
 		d.nodes.Node(0).Start()
-		d.advance(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		d.step("rerun-all", "-since=2h", "-yes")
 		d.wantFinished()
 		d.step("rerun-all", "-since=2h", "-status=lost", "-match=sync", "-yes")
@@ -163,15 +163,15 @@ func TestTheStepsToDropACatchUpWorkWhileAllReplicasAreDown(t *testing.T) {
 		d.options = append(d.options, schedule.RepeatUnfinished(true))
 		stop := d.start(d.work)
 		stop()
-		d.advance(6 * time.Minute)
+		synctest.Sleep(6 * time.Minute)
 		d.call("drop", "sync").want(d.T, exitOK, "pause the job", "resume the job")
 		d.step("pause", "sync")
 		d.start(d.work)
-		d.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		d.call("history", "sync").want(d.T, exitOK, "catch-up")
 		d.step("drop", "sync")
 		d.step("resume", "sync")
-		d.advance(5 * time.Minute)
+		synctest.Sleep(5 * time.Minute)
 		d.wantFinished("00:10")
 	})
 }

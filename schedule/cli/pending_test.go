@@ -2,6 +2,7 @@ package cli
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -17,11 +18,11 @@ func TestHistoryShowsARetryAndTheWaitingTicksThatDropCloses(t *testing.T) {
 			s.must(err)
 		}
 		add()
-		s.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		s.must(s.scheduler.Remove("mail"))
-		s.advance(30 * time.Minute)
+		synctest.Sleep(30 * time.Minute)
 		add()
-		s.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		const retry = "retrying on web-1; retry 1 at 2000-01-01 01:3"
 		s.call("history", "mail").want(s.T, exitOK, retry, "after the error: disk full",
 			"waiting for its catch-up run", "catch-up run: 2. To drop them: quorumlock drop mail")

@@ -28,7 +28,7 @@ func (s *service) addHanging(name string) {
 func TestJobsShowsARunOfAnEarlierTick(t *testing.T) {
 	withService(t, func(s *service) {
 		s.addHanging("sync")
-		s.advance(3 * time.Minute)
+		synctest.Sleep(3 * time.Minute)
 		got := s.call("jobs", "-status=running")
 		got.want(s.T, exitOK, "[running on web-1, due 2000-01-01 00:02:00 UTC] skipped")
 		got.lacks(s.T, "report")
@@ -42,7 +42,7 @@ func TestJobsShowsARunOfAnEarlierTick(t *testing.T) {
 func TestRerunAllNamesInterruptedRunsAndCountsOtherStatuses(t *testing.T) {
 	withService(t, func(s *service) {
 		s.addHanging("sync")
-		s.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		ctx, cancel := context.WithTimeout(s.Context(), time.Second)
 		defer cancel()
 		_ = s.scheduler.Shutdown(ctx) // says that it has canceled the run
@@ -61,11 +61,11 @@ func TestRerunAllCountsTheTicksThatARestartHasLost(t *testing.T) {
 		for _, n := range s.nodes.Nodes() {
 			n.Stop()
 		}
-		s.advance(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		for _, n := range s.nodes.Nodes() {
 			n.StartEmpty()
 		}
-		s.advance(4 * time.Minute)
+		synctest.Sleep(4 * time.Minute)
 		s.call("rerun-all", "-since=1h").want(s.T, exitOK, "2 lost", "-status lost", "restarted")
 	})
 }
@@ -77,7 +77,7 @@ func TestSuggestedCommandsAreSafeToPaste(t *testing.T) {
 			_, err := s.scheduler.Add(name, gocron.CronJob("* * * * *", false), report)
 			s.must(err)
 		}
-		s.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		s.call("why", "it's $(id)", "00:02").want(s.T, exitOK, `rerun 'it'\''s $(id)' 2000-01-01T00:02`)
 		s.call("inspect", "it's $(id)").want(s.T, exitOK, `inspect 'ql:run:it'\''s $(id)'`)
 		s.call("inspect", "`id`").want(s.T, exitOK, "inspect 'ql:run:`id`'")

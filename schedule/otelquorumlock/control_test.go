@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -38,10 +39,10 @@ func TestAPausedTickIsNoFailureAndCanBeRerun(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.replica(takes(time.Second, nil))
 		f.replica(takes(time.Second, nil))
-		f.advance(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		operator := f.client()
 		f.must(schedule.Pause(f.Context(), operator, "report", ""))
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.want(series{"tick.paused{job.name=report}": 2}) // once on each replica
 		for _, name := range []string{"tick.skipped", "tick.missed", "tick.duration"} {
 			f.wantNo(name)
@@ -50,7 +51,7 @@ func TestAPausedTickIsNoFailureAndCanBeRerun(t *testing.T) {
 
 		_, err := schedule.Rerun(f.Context(), operator, "report", time.Now().Truncate(time.Minute))
 		f.must(err)
-		f.advance(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		f.want(series{"tick.duration.count{job.name=report,tick.request=rerun}": 1})
 		f.wantNo("tick.delay")
 		f.wantSpans(1, attribute.Bool("quorumlock.tick.rerun", true))
@@ -61,14 +62,14 @@ func TestACanceledManualRun(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(f *fixture) {
 		f.replica(hangs)
-		f.advance(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		operator := f.client()
 		_, err := schedule.Trigger(f.Context(), operator, "report")
 		f.must(err)
-		f.advance(time.Second)
+		synctest.Sleep(time.Second)
 		f.want(series{"tick.active{job.name=report,tick.request=manual}": 1})
 		f.must(schedule.Cancel(f.Context(), operator, "report"))
-		f.advance(time.Second)
+		synctest.Sleep(time.Second)
 		f.want(series{"tick.active{job.name=report,tick.request=manual}": 0,
 			"tick.duration.count{error.type=run_canceled,job.name=report,tick.request=manual}": 1})
 		f.wantSpans(1, attribute.Bool("quorumlock.tick.manual", true),
@@ -80,7 +81,7 @@ func TestEachRetryHasASpanAndTheRunIsCountedOnce(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(f *fixture) {
 		f.replica(hangs, schedule.WithTimeout(time.Second), schedule.WithRetry(2, time.Second))
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.want(series{"tick.retries{job.name=report}": 2,
 			"tick.duration.count{error.type=run_timeout,job.name=report}": 1})
 		for retry := range 3 {
@@ -95,7 +96,7 @@ func TestNilAfterATimeoutIsNoFailure(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(f *fixture) {
 		f.replica(takes(2*time.Second, nil), schedule.WithTimeout(time.Second))
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.want(series{"tick.duration.count{job.name=report}": 1})
 		if got := f.span("tick report").Status(); got.Code != codes.Unset {
 			f.Errorf("got status %v, want none", got)

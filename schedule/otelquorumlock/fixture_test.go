@@ -45,7 +45,7 @@ func inBubble(t *testing.T, test func(*fixture), opts ...otelquorumlock.Option) 
 			otelquorumlock.WithMeterProvider(meters), otelquorumlock.WithTracerProvider(tracers),
 			otelquorumlock.WithLogger(slog.New(slog.NewTextHandler(&f.log, nil))))...)
 		f.must(err)
-		f.advance(30 * time.Second)
+		synctest.Sleep(30 * time.Second)
 		test(f)
 	})
 }
@@ -55,10 +55,6 @@ func (f *fixture) must(err error) {
 	if err != nil {
 		f.Fatal(err)
 	}
-}
-
-func (f *fixture) advance(d time.Duration) {
-	synctest.Sleep(d)
 }
 
 func (f *fixture) client() *redlock.Client {

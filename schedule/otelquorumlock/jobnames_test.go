@@ -3,6 +3,7 @@ package otelquorumlock_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -26,9 +27,9 @@ func TestLaterOneTimeJobsShareAName(t *testing.T) {
 			_, err := s.Add(name, gocron.OneTimeJob(at), takes(0, nil))
 			f.must(err)
 		}
-		f.advance(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		f.must(schedule.Pause(f.Context(), f.client(), "paused reminder", ""))
-		f.advance(50 * time.Second)
+		synctest.Sleep(50 * time.Second)
 		f.want(series{
 			"tick.duration.count{job.name=order-99}":              1,
 			"tick.missed{job.name=order-0}":                       1,

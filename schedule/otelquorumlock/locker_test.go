@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -35,9 +36,9 @@ func TestARunOfNewSchedulerIsMeasuredAndTracedOnce(t *testing.T) {
 		for range 3 {
 			f.gocronReplica(takes(5*time.Second, errors.New("the bank is closed")))
 		}
-		f.advance(32 * time.Second)
+		synctest.Sleep(32 * time.Second)
 		f.want(series{"tick.active{job.name=report}": 1, "tick.delay.count{}": 1})
-		f.advance(40 * time.Second)
+		synctest.Sleep(40 * time.Second)
 		f.want(series{"tick.active{job.name=report}": 0,
 			"tick.duration.count{error.type=_OTHER,job.name=report}": 1,
 			"tick.duration.sum{error.type=_OTHER,job.name=report}":   5})
@@ -60,11 +61,11 @@ func TestSkippedInterruptedAndPausedTicksOfNewSchedulerAreCounted(t *testing.T) 
 			<-ctx.Done()
 			return ctx.Err()
 		})
-		f.advance(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		f.must(s.StopJobs())
 		f.must(schedule.Pause(f.Context(), f.client(), "report", ""))
 		s.Start()
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.want(series{"tick.active{job.name=report}": 0,
 			"tick.skipped{error.type=overlap,job.name=report}": 1,
 			"tick.missed{error.type=lost,job.name=report}":     1,

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorumlock/quorumlock/redlock"
@@ -23,9 +24,9 @@ func TestTheKindsOfLocksAreKeptApart(t *testing.T) {
 		if _, err := f.client().TryLock(f.Context(), "account"); !errors.Is(err, redlock.ErrHeld) {
 			f.Fatalf("got %v, want ErrHeld", err)
 		}
-		f.advance(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		f.must(lock.Unlock(f.Context()))
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.want(series{
 			"lock.hold.duration.sum{lock.kind=user}":     2,
 			"lock.hold.duration.sum{lock.kind=run}":      7,
@@ -46,7 +47,7 @@ func TestLostLocksAreCountedFromZero(t *testing.T) {
 		f.must(err)
 		f.want(series{"lock.lost{lock.kind=user}": 0})
 		f.stopMajority()
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.want(series{"lock.lost{lock.kind=user}": 1, "lock.lost{lock.kind=run}": 0,
 			"lock.hold.duration.count{error.type=lost,lock.kind=user}": 1})
 	})
@@ -57,7 +58,7 @@ func TestACanceledCallIsNoOutage(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(f *fixture) {
 		client := f.client()
-		f.advance(time.Second)
+		synctest.Sleep(time.Second)
 		for _, node := range f.nodes.Nodes() {
 			node.Delay(10 * time.Millisecond)
 		}
@@ -95,7 +96,7 @@ func TestNoLockIsHeldAfterAnOutageWithFailedUnlocks(t *testing.T) {
 				f.Fatalf("got %v, want ErrNoQuorum", err)
 			}
 		}
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.want(series{"lock.held{lock.kind=user}": 0, "lock.unlock.failed{lock.kind=user}": 1,
 			"lock.lost{lock.kind=user}": 1})
 	})
@@ -107,9 +108,9 @@ func TestATickOfTwoReplicasIsCountedOnce(t *testing.T) {
 		for range 2 {
 			f.replica(takes(20*time.Second, errors.New("no database")))
 		}
-		f.advance(40 * time.Second)
+		synctest.Sleep(40 * time.Second)
 		f.want(series{"tick.active{job.name=report}": 1})
-		f.advance(30 * time.Second)
+		synctest.Sleep(30 * time.Second)
 		f.want(series{"tick.active{job.name=report}": 0, "tick.delay.count{}": 1,
 			"tick.duration.sum{error.type=_OTHER,job.name=report}": 20})
 		f.wantNo("tick.skipped")
@@ -120,7 +121,7 @@ func TestATickDuringARunIsSkipped(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(f *fixture) {
 		f.replica(takes(100*time.Second, nil))
-		f.advance(140 * time.Second)
+		synctest.Sleep(140 * time.Second)
 		f.want(series{"tick.skipped{error.type=overlap,job.name=report}": 1})
 	})
 }
@@ -130,11 +131,11 @@ func TestMissedTicksAreCountedAndLogged(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		catchUp := schedule.WithCatchUp(1, time.Hour)
 		first := f.replica(takes(0, nil), catchUp)
-		f.advance(65 * time.Second)
+		synctest.Sleep(65 * time.Second)
 		f.must(first.Shutdown(f.Context()))
-		f.advance(4 * time.Minute) // four ticks; only the last is caught up
+		synctest.Sleep(4 * time.Minute) // four ticks; only the last is caught up
 		f.replica(takes(0, nil), catchUp)
-		f.advance(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		f.want(series{
 			"tick.missed{error.type=missed,job.name=report}": 3,
 			"tick.duration.count{job.name=report}":           4,
@@ -155,7 +156,7 @@ func TestWatchReportsTheNodesUntilItIsUnregistered(t *testing.T) {
 		f.nodes.StepClock(client, -3*time.Second)
 		watch, err := f.telemetry.Watch(client)
 		f.must(err)
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.want(series{
 			"node.votes{server.address=node-0:6379,server.port=6379}":        0,
 			"node.votes{server.address=node-1:6379,server.port=6379}":        1,

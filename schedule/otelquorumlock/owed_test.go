@@ -3,6 +3,7 @@ package otelquorumlock_test
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -26,12 +27,12 @@ func TestOwedTicksAreReportedUntilTheyCommit(t *testing.T) {
 		f.must(err)
 		store.Fail(errors.New("down"))
 		s.Start()
-		f.advance(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		f.want(series{"job.owed.ticks{job.name=bill}": 2,
 			"job.owed.time{job.name=bill}":                      float64(first.Unix()),
 			"job.owed.error{error.type=database,job.name=bill}": 1})
 		store.Fail(nil)
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.wantNo("job.owed")
 		f.span("claim bill")
 	})

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -32,7 +33,7 @@ func TestASpanCoversTheClaimAndTheRun(t *testing.T) {
 			time.Sleep(time.Second)
 			return nil
 		})
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		tick, claim := f.span("tick report"), f.span("claim report")
 		if want := tick.SpanContext(); !inRun.Equal(want) || !claim.Parent().Equal(want) {
 			f.Errorf("the run is in %v and the claim in %v, want %v", inRun, claim.Parent(), want)
@@ -68,9 +69,9 @@ func TestSpanAndMetricAgreeOnHowARunFailed(t *testing.T) {
 			t.Parallel()
 			inBubble(t, func(f *fixture) {
 				f.replica(tc.run)
-				f.advance(35 * time.Second)
+				synctest.Sleep(35 * time.Second)
 				f.stopMajority()
-				f.advance(40 * time.Second)
+				synctest.Sleep(40 * time.Second)
 				span := f.span("tick report")
 				if got := span.Status(); got.Code != codes.Error ||
 					!strings.Contains(got.Description, tc.text) || len(got.Description) > 8<<10 ||
@@ -88,7 +89,7 @@ func TestWithoutErrorsASpanHasNoText(t *testing.T) {
 	for _, run := range []runFunc{takes(0, errors.New("secret")), panics} {
 		inBubble(t, func(f *fixture) {
 			f.replica(run)
-			f.advance(time.Minute)
+			synctest.Sleep(time.Minute)
 			span := f.span("tick report")
 			if got := span.Status(); got.Code != codes.Error || got.Description != "" ||
 				len(span.Events()) > 0 {
@@ -131,7 +132,7 @@ func TestASpanIncludesTheCommit(t *testing.T) {
 			schedule.WithExactlyOnce())
 		f.must(err)
 		s.Start()
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.must(s.Shutdown(context.Background()))
 		var got []string
 		for _, span := range f.spans.Ended() {

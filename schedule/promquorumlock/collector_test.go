@@ -64,11 +64,11 @@ func TestASchedulerHasTheSeriesOfItsHandler(t *testing.T) {
 			func(context.Context, schedule.Tick) error { return errors.New("broken") },
 			schedule.WithExactlyOnce())
 		f.must(err)
-		f.advance(150 * time.Second)
+		synctest.Sleep(150 * time.Second)
 		f.sameAs(status.Metrics(s))
 		f.scrape().counts("\nquorumlock_job_failures{", 8).counts("\nquorumlock_job_owed_error{", 1)
 		stopMajority(f.nodes)
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.sameAs(status.Metrics(s))
 	})
 }
@@ -77,12 +77,12 @@ func TestALockerHasTheSeriesOfItsHandlerAlsoAfterAReload(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		l := f.locker(f.client())
 		old := f.gocron(l, "old")
-		f.advance(90 * time.Second)
+		synctest.Sleep(90 * time.Second)
 		f.sameAs(status.ForLocker(l).Metrics())
 		f.must(old.Shutdown())
 		f.scrape().has(firstVotes, 1)
 		f.gocron(l, "new")
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.sameAs(status.ForLocker(l).Metrics())
 		f.scrape().has(ofJob("failures", "new"), 0).counts(`"old"`, 0)
 	})
@@ -110,7 +110,7 @@ func TestAnElectorHasTheSeriesOfItsHandlerAlsoAfterClose(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		client := f.client()
 		e := f.elector(client, "cron")
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.sameAs(status.ForElector(e).Metrics())
 		f.scrape().has(leading, 1)
 		f.must(e.Close())
@@ -118,7 +118,7 @@ func TestAnElectorHasTheSeriesOfItsHandlerAlsoAfterClose(t *testing.T) {
 		f.scrape().has(leading, 0)
 
 		f.elector(client, "cron")
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.scrape().has(leading, 1).has(terms, 1)
 	})
 }
@@ -128,26 +128,26 @@ func TestAReloadDoesNotChangeTheCounterOfTerms(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		client := f.client()
 		old := f.elector(client, "cron")
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		for won := 1.0; won <= 3; won++ {
 			next := f.elector(client, "cron")
 			f.scrape().has(terms, won)
 			f.must(old.Close())
 			old = next
-			f.advance(time.Minute)
+			synctest.Sleep(time.Minute)
 			f.scrape().has(leading, 1).has(terms, won)
 
 			f.must(next.Resign(f.Context()))
-			f.advance(time.Minute)
+			synctest.Sleep(time.Minute)
 			f.scrape().has(leading, 1).has(terms, won+1)
 		}
 
 		// The client of other nodes takes over the series without a label, and wins twice.
 		other := f.elector(f.clientOf(redlocktest.Start(f.T, 1), ""), "cron")
 		client.Close()
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.must(other.Resign(f.Context()))
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.scrape().has(terms, 5)
 		f.scrape().has(terms, 5)
 	})
@@ -159,7 +159,7 @@ func TestAClientReportsItsNodesUntilItIsClosed(t *testing.T) {
 		f.must(f.metrics.Watch(client))
 		f.scrape().has(firstVotes, 1).has("quorum_size", 2).counts("quorumlock_slots", 0)
 		f.nodes.Node(0).Stop()
-		f.advance(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		f.scrape().has(firstVotes, 0)
 		f.locker(client)
 		f.elector(client, "cron")
@@ -179,13 +179,13 @@ func TestWatchesOfOneQuorumShareTheirSeries(t *testing.T) {
 		f.must(f.metrics.WatchScheduler(s))
 		f.add(s, "report")
 		f.add(f.scheduler(other, schedule.WithConcurrency(3)), "report")
-		f.advance(90 * time.Second)
+		synctest.Sleep(90 * time.Second)
 		f.scrape().counts(anyVotes, 3).counts("quorumlock_quorum=", 0).has("quorum_size", 2).
 			has(firstVotes, 1).has("slots_limit", 5).has(leading, 1).
 			has(ofJob("failures", "sync"), 0).has(ofJob("failures", "report"), 0)
 
 		f.nodes.Node(0).Cut(client)
-		f.advance(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		f.scrape().has(firstVotes, 0)
 	})
 }
@@ -196,7 +196,7 @@ func TestASourceThatFailsIsNotHiddenByOneThatWorks(t *testing.T) {
 			rows := func(context.Context, ...string) ([]schedule.Job, error) { return nil, err }
 			f.scheduler(f.client(), schedule.WithSource(rows, time.Minute))
 		}
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.scrape().has("source_up", 0)
 	})
 }
@@ -210,7 +210,7 @@ func TestFurtherQuorumsHaveALabelAlsoAfterAReload(t *testing.T) {
 		f.scrape().has("quorum_size", 1).counts("quorumlock_quorum=", 0)
 		f.add(f.scheduler(f.client()), "sync")
 		single.Node(0).Stop()
-		f.advance(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		const shop = `quorumlock_quorum="shop: at node-0:6379"`
 		f.scrape().has(firstVotes, 1).has("quorum_size", 2).has("quorum_size{"+shop+"}", 1).
 			has("node_votes{"+shop+`,server_address="node-0:6379"}`, 0).
@@ -223,7 +223,7 @@ func TestASchedulerThatIsShutDownLeavesNoSeries(t *testing.T) {
 		client := f.client()
 		old := f.scheduler(client, schedule.WithConcurrency(2))
 		f.add(old, "kept", "removed")
-		f.advance(90 * time.Second)
+		synctest.Sleep(90 * time.Second)
 		f.add(f.scheduler(client, schedule.WithConcurrency(3)), "kept")
 		f.scrape().has(ofJob("failures", "removed"), 0)
 		f.must(old.Shutdown(f.Context()))
@@ -239,9 +239,9 @@ func TestAScrapeWithoutAMajorityTakesAtMostASecond(t *testing.T) {
 		f.gocron(f.locker(client), "sync")
 		f.add(f.scheduler(client), "report")
 		f.elector(client, "cron")
-		f.advance(90 * time.Second)
+		synctest.Sleep(90 * time.Second)
 		f.scrape()
-		f.advance(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		for _, node := range f.nodes.Nodes() {
 			node.Delay(time.Minute)
 		}

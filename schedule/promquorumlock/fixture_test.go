@@ -46,10 +46,6 @@ func (f *fixture) must(err error) {
 	}
 }
 
-func (f *fixture) advance(d time.Duration) {
-	synctest.Sleep(d)
-}
-
 func (f *fixture) client() *redlock.Client { return f.clientOf(f.nodes, "") }
 
 func (f *fixture) clientOf(nodes *redlocktest.Quorum, prefix string) *redlock.Client {

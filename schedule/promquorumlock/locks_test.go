@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorumlock/quorumlock/redlock"
@@ -47,7 +48,7 @@ func TestALockIsCountedWithoutItsName(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		lock := f.lock(f.client(), "order:4711")
 		f.scrape().has(locksHeld, 1).has(waits("count", "acquired"), 1).has(holds, 0)
-		f.advance(3 * time.Second)
+		synctest.Sleep(3 * time.Second)
 		f.must(lock.Unlock(f.Context()))
 		f.scrape().has(locksHeld, 0).has("lock_hold_seconds_sum"+user, 3).has(failedUnlocks, 0).
 			counts("order:", 0)
@@ -96,10 +97,10 @@ func TestNoLockIsHeldAfterAnOutageWithFailedUnlocks(t *testing.T) {
 				f.Fatalf("got %v, want ErrNoQuorum", err)
 			}
 		}
-		f.advance(time.Minute) // the other ten are lost
+		synctest.Sleep(time.Minute) // the other ten are lost
 		f.nodes.Node(0).Start()
 		f.nodes.Node(1).Start()
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		for _, lock := range locks {
 			lock.Unlock(f.Context())
 		}
@@ -119,10 +120,10 @@ func TestTheLocksOfTheLibraryAreNotCounted(t *testing.T) {
 				})
 			f.must(err)
 		}
-		f.advance(90 * time.Second)
+		synctest.Sleep(90 * time.Second)
 		f.scrape().has(leading, 1).has(ofJob("running", "slow"), 1).hasNoLockCounted()
 		stopMajority(f.nodes)
-		f.advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.scrape().has(leading, 0).hasNoLockCounted()
 	})
 }

@@ -49,7 +49,7 @@ func TestConcurrentUse(t *testing.T) {
 		}
 		wg.Wait()
 		f.Resume()
-		advance(time.Second)
+		synctest.Sleep(time.Second)
 	})
 }
 

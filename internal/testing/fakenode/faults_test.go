@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
@@ -59,9 +60,9 @@ func TestRequestExecutesAfterSenderGivesUp(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.Faults().DelayRequests(fakenode.Fixed(3 * time.Second))
 		f.wantNoReply(acquire(mine))
-		advance(2*time.Second - 1)
+		synctest.Sleep(2*time.Second - 1)
 		f.wantHolder("")
-		advance(1)
+		synctest.Sleep(1)
 		f.wantHolder(mine)
 		if left := f.TTL(keys.Lock); left != ttl {
 			f.Errorf("TTL: got %v, want %v, counted from the arrival", left, ttl)
@@ -73,7 +74,7 @@ func TestLostRequestIsNotExecuted(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.Faults().LoseRequests(fakenode.Next(1))
 		f.wantNoReply(acquire(mine))
-		advance(time.Hour)
+		synctest.Sleep(time.Hour)
 		f.wantHolder("")
 		f.wantReplies("+", 0, acquire(theirs))
 	})
@@ -95,9 +96,9 @@ func TestDuplicateIsExecutedOnce(t *testing.T) {
 		f.Faults().Repeat(nil)
 		f.wantReplies("+", 0, release(mine))
 		f.wantHolder("")
-		advance(time.Second)
+		synctest.Sleep(time.Second)
 		f.wantHolder(mine) // the late duplicate took the lock again
-		advance(time.Hour)
+		synctest.Sleep(time.Hour)
 		if n := f.Count("acquire"); n != 2 {
 			f.Errorf("acquires seen: got %d, want 2", n)
 		}
@@ -199,7 +200,7 @@ func TestCloseUnblocksOnlyItsLink(t *testing.T) {
 			f.Errorf("got %v, want the error of a closed client", err)
 		}
 		f.wantError(link, acquire(mine))
-		advance(time.Second)
+		synctest.Sleep(time.Second)
 		f.wantHolder(mine) // the request was already in flight
 		f.wantReplies("=", 100*time.Millisecond, acquire(mine))
 		_ = f.Close()

@@ -126,11 +126,6 @@ func (f *fixture) wantHolder(token string) {
 	}
 }
 
-// advance advances virtual time and waits until everything that was due has happened.
-func advance(d time.Duration) {
-	synctest.Sleep(d)
-}
-
 // replication returns the answer to INFO replication.
 func (f *fixture) replication() string {
 	f.Helper()

@@ -3,6 +3,7 @@ package fakenode_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
@@ -13,7 +14,7 @@ func TestKeysListsExpiry(t *testing.T) {
 		f.Set("b", "text", 0)
 		f.SetHash("a", map[string]string{"field": "text"}, time.Minute)
 		f.Set("c", "text", time.Second)
-		advance(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		got := f.Keys()
 		want := []fakenode.Key{
 			{Name: "a", Hash: true, TTL: 58 * time.Second, ExpiresAt: got[0].ExpiresAt},

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
@@ -60,14 +61,14 @@ func TestListenerEventsAreDelayed(t *testing.T) {
 		f.Faults().DelayReplies(fakenode.Fixed(3 * time.Millisecond))
 		rec := listen(f.Node)
 		rec.Subscribe(keys.Channel)
-		advance(5 * time.Millisecond)
+		synctest.Sleep(5 * time.Millisecond)
 		rec.wantEvents(f.T, "5ms subscribed "+keys.Channel)
 		f.lockAndRelease()
-		advance(0)
+		synctest.Sleep(0)
 		rec.wantEvents(f.T, "10ms published "+keys.Channel+" 1 "+first+" 1 "+mine)
 		rec.Close()
 		f.lockAndRelease()
-		advance(time.Second)
+		synctest.Sleep(time.Second)
 		rec.wantEvents(f.T)
 	})
 }
@@ -76,7 +77,7 @@ func TestListenerEventsKeepOrder(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		rec := listen(f.Node)
 		rec.Subscribe(keys.Channel)
-		advance(0)
+		synctest.Sleep(0)
 		// Each message has a shorter delay than the previous one, but must still arrive after it.
 		delay := 60 * time.Millisecond
 		f.Faults().DelayReplies(func() time.Duration {
@@ -86,9 +87,9 @@ func TestListenerEventsKeepOrder(t *testing.T) {
 		for _, token := range []string{"ql1:me/1", "ql1:me/2"} {
 			batch := batchOf(acquire(token), await(theirs), release(token))
 			go func() { _ = f.Exec(f.Context(), batch) }()
-			advance(0)
+			synctest.Sleep(0)
 		}
-		advance(time.Second)
+		synctest.Sleep(time.Second)
 		rec.wantEvents(f.T, "0s subscribed "+keys.Channel,
 			"50ms published "+keys.Channel+" 1 "+first+" 1 ql1:me/1",
 			"50ms published "+keys.Channel+" 1 "+first+" 1 ql1:me/2")
@@ -102,12 +103,12 @@ func TestBrokenListenersSubscribeAgain(t *testing.T) {
 		rec.Subscribe("a")
 		rec.Subscribe("gone")
 		rec.Unsubscribe("gone")
-		advance(time.Second)
+		synctest.Sleep(time.Second)
 		rec.wantEvents(f.T, "0s subscribed z", "0s subscribed a", "0s subscribed gone")
 		for _, act := range []func(){f.BreakListeners, f.Restart, f.RestartEmpty} {
 			rec.start = time.Now()
 			act()
-			advance(time.Second)
+			synctest.Sleep(time.Second)
 			rec.wantEvents(f.T, "0s broken", "0s subscribed a", "0s subscribed z")
 		}
 		if got := fmt.Sprint(f.Listeners()); got != "map[a:1 z:1]" {
@@ -124,16 +125,16 @@ func TestListenersWaitForANodeThatIsDown(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		rec := listen(f.Node)
 		rec.Subscribe("a")
-		advance(time.Second)
+		synctest.Sleep(time.Second)
 		f.Faults().Down(true)
 		rec.Subscribe("b")
 		late := listen(f.Node)
 		late.Subscribe("a")
-		advance(time.Second)
+		synctest.Sleep(time.Second)
 		rec.wantEvents(f.T, "0s subscribed a", "1s broken")
 		late.wantEvents(f.T)
 		f.Faults().Down(false)
-		advance(0)
+		synctest.Sleep(0)
 		rec.wantEvents(f.T, "2s subscribed a", "2s subscribed b")
 		late.wantEvents(f.T, "1s subscribed a")
 	})
@@ -144,10 +145,10 @@ func TestPausedNodeConfirmsSubscriptionOnResume(t *testing.T) {
 		f.Pause()
 		rec := listen(f.Node)
 		rec.Subscribe("a")
-		advance(time.Second)
+		synctest.Sleep(time.Second)
 		rec.wantEvents(f.T)
 		f.Resume()
-		advance(0)
+		synctest.Sleep(0)
 		rec.wantEvents(f.T, "1s subscribed a")
 	})
 }
@@ -156,11 +157,11 @@ func TestPublishedMessageCanBeLost(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		rec := listen(f.Node)
 		rec.Subscribe(keys.Channel)
-		advance(0)
+		synctest.Sleep(0)
 		f.Faults().LosePublished(fakenode.Next(1))
 		f.lockAndRelease()
 		f.lockAndRelease()
-		advance(time.Second)
+		synctest.Sleep(time.Second)
 		rec.wantEvents(f.T, "0s subscribed "+keys.Channel,
 			"0s published "+keys.Channel+" 1 "+first+" 1 "+mine)
 	})
@@ -171,17 +172,17 @@ func TestPartitionIsNoticedWhenItHeals(t *testing.T) {
 		link := f.Link()
 		rec := listen(link)
 		rec.Subscribe(keys.Channel)
-		advance(0)
+		synctest.Sleep(0)
 		link.Faults().Partition(true)
 		if got, err := f.send(link, acquire(mine)); got != "" || err == nil {
 			f.Errorf("got %q, %v; want no answer", got, err)
 		}
 		f.lockAndRelease()
 		rec.Subscribe("more")
-		advance(0)
+		synctest.Sleep(0)
 		rec.wantEvents(f.T, "0s subscribed "+keys.Channel)
 		link.Faults().Partition(false)
-		advance(0)
+		synctest.Sleep(0)
 		rec.wantEvents(f.T, "1s broken", "1s subscribed more", "1s subscribed "+keys.Channel)
 		if got, err := f.send(link, acquire(mine)); got != "+" || err != nil {
 			f.Errorf(`got %q, %v, want "+" and no error`, got, err)
@@ -195,16 +196,16 @@ func TestClosedLinkReceivesNothing(t *testing.T) {
 		rec, other := listen(link), listen(f.Node)
 		rec.Subscribe(keys.Channel)
 		other.Subscribe(keys.Channel)
-		advance(0)
+		synctest.Sleep(0)
 		_ = link.Close()
 		f.lockAndRelease()
-		advance(0)
+		synctest.Sleep(0)
 		rec.wantEvents(f.T, "0s subscribed "+keys.Channel)
 		other.wantEvents(f.T, "0s subscribed "+keys.Channel,
 			"0s published "+keys.Channel+" 1 "+first+" 1 "+mine)
 		after := listen(link)
 		after.Subscribe("a")
-		advance(time.Second)
+		synctest.Sleep(time.Second)
 		after.wantEvents(f.T)
 	})
 }

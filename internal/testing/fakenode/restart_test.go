@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/script"
@@ -55,7 +56,7 @@ func TestFlushLosesDataAndKeepsIDs(t *testing.T) {
 func TestRestartFromSnapshot(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.wantReplies("+", 0, acquire(mine))
-		advance(time.Second)
+		synctest.Sleep(time.Second)
 		old := f.Snapshot()
 		f.wantReplies("+", 0, release(mine))
 		f.wantReplies("+", 0, acquire(theirs))
@@ -71,7 +72,7 @@ func TestRestartFromSnapshot(t *testing.T) {
 			}
 			f.wantReplies("+", 0, release(mine))
 		}
-		advance(ttl)
+		synctest.Sleep(ttl)
 		f.RestartFromSnapshot(old)
 		f.wantHolder("") // the key has expired by now
 	})
@@ -123,7 +124,7 @@ func TestQuarantinedNodeDoesNotVote(t *testing.T) {
 		f.RestartEmpty()
 		start := f.Now()
 		f.wantReplies("~", 0, acquire(theirs))
-		advance(ttl - 1)
+		synctest.Sleep(ttl - 1)
 		batch := batchOf(acquire(theirs))
 		if err := f.Exec(f.Context(), batch); err != nil {
 			f.Fatal(err)
@@ -136,7 +137,7 @@ func TestQuarantinedNodeDoesNotVote(t *testing.T) {
 		if reply.Since != since || reply.VotesFrom != from || reply.MaxTTL != ttl {
 			f.Errorf("got %+v, want since %v, from %v, max %v", reply, since, from, ttl)
 		}
-		advance(1)
+		synctest.Sleep(1)
 		f.wantReplies("+", 0, acquire(theirs))
 	})
 }
@@ -146,7 +147,7 @@ func TestQuarantineEndIsTokenFloor(t *testing.T) {
 		f.QuarantineOnRestart(ttl)
 		f.RestartEmpty()
 		end := f.Now().Add(ttl)
-		advance(ttl + time.Second)
+		synctest.Sleep(ttl + time.Second)
 		low := nodetest.Acquire{Keys: keys, Token: mine, TTL: ttl, Proposed: 1,
 			Allowance: ttl / 2, FloorAge: week / 2, CounterTTL: week, MaxTTL: ttl}
 		f.wantReplies("+", 0, low.Command())
