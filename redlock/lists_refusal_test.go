@@ -205,13 +205,14 @@ func TestALaterListResumesNoHandle(t *testing.T) {
 		time.Sleep(time.Minute)
 		handle, err := f.mustLock(&user{Client: fleet.Client}, "k").Detach()
 		f.wantErr(err)
+		delayReplies(10*time.Millisecond, f.nodes...) // or the first check may end before Resume
 		later := f.pod("later", "ABD")
 		for range 2 { // during its first check, and after it
 			if _, err := later.Resume(f.Context(), handle); !errors.Is(err, redisnode.ErrOtherList) {
 				f.Fatalf("got %v, want the refusal of the list", err)
 			}
 		}
-		synctest.Wait()
+		synctest.Sleep(time.Second) // the refused swap is undone
 		_, err = f.pod("worker", "CBA").Resume(f.Context(), handle)
 		f.wantErr(err)
 	})
