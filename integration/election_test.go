@@ -164,9 +164,9 @@ func TestAnElectionSurvivesAnUpgradeAndARollback(t *testing.T) {
 	binary := buildElector(t)
 	released := release.Build(t, "internal/electorreplica/main.go", "internal/electorreplica/move.go")
 	t.Parallel()
-	playElection(t, 3, []string{released, "-takeover"}, func(e *election) {
+	playElection(t, 3, []string{released}, func(e *election) {
 		e.deploy(0, binary)
-		e.deploy(0, released, "-takeover")
+		e.deploy(0, released)
 	})
 }
 

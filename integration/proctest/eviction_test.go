@@ -25,8 +25,7 @@ const (
 	enoughHolds  = 300 // of each version
 )
 
-// Two clients of the last release and two new ones compete for a lock on three servers. The release
-// ignores spares, so an eviction can still give it a lock that is held.
+// Two clients of the last release and two new ones compete for a lock on three servers.
 func TestReleasedClientsShareServersWithNewOnes(t *testing.T) {
 	t.Parallel()
 	const program = "./testdata/contender"
@@ -51,12 +50,9 @@ func TestReleasedClientsShareServersWithNewOnes(t *testing.T) {
 			for _, stop := range stops {
 				stop()
 			}
-			overlaps := c.checkTokens(policy != "noeviction")
-			t.Logf("%d old and %d new holds, %d overlaps; a node lost the counter %d times",
-				c.count("old"), c.count("new"), overlaps, evicted)
-			if policy == "noeviction" && overlaps > 0 {
-				t.Errorf("the lock had two holders %d times", overlaps)
-			}
+			c.checkHolds()
+			t.Logf("%d old and %d new holds; a node lost the counter %d times",
+				c.count("old"), c.count("new"), evicted)
 			if policy != "noeviction" && evicted == 0 {
 				t.Error("the counter was never evicted")
 			}
@@ -74,9 +70,9 @@ type contention struct {
 }
 
 type printedHold struct {
-	version             string
-	token               uint64
-	asked, began, ended int64
+	version      string
+	token        uint64
+	began, ended int64
 }
 
 // start starts a contender. stop waits until it has ended.
@@ -91,7 +87,7 @@ func (c *contention) start(version, binary string) (stop func()) {
 	reading.Go(func() {
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			h := printedHold{version: version}
-			_, err := fmt.Sscan(lines.Text(), &h.token, &h.asked, &h.began, &h.ended)
+			_, err := fmt.Sscan(lines.Text(), &h.token, &h.began, &h.ended)
 			if err == nil {
 				c.mu.Lock()
 				c.holds = append(c.holds, h)
@@ -141,24 +137,12 @@ func (c *contention) lacksHolds() error {
 	return nil
 }
 
-// checkTokens checks that each hold has a larger token than those that ended before it began. It
-// returns how many holds began during another. If the nodes evict, a slow winner can be overtaken
-// before it begins, so only the holds that ended before it asked count.
-func (c *contention) checkTokens(evicts bool) (overlaps int) {
+// checkHolds checks that each hold began after the previous one had ended, with a larger token.
+func (c *contention) checkHolds() {
 	slices.SortFunc(c.holds, func(a, b printedHold) int { return cmp.Compare(a.began, b.began) })
-	for i, h := range c.holds {
-		if slices.ContainsFunc(c.holds[:i], func(e printedHold) bool { return e.ended >= h.began }) {
-			overlaps++
-		}
-		start := h.began
-		if evicts {
-			start = h.asked
-		}
-		for _, earlier := range c.holds[:i] {
-			if earlier.ended < start && earlier.token >= h.token {
-				c.Errorf("got the hold %+v after %+v, want a larger token", h, earlier)
-			}
+	for i, h := range c.holds[1:] {
+		if previous := c.holds[i]; previous.ended >= h.began || previous.token >= h.token {
+			c.Errorf("got the hold %+v after %+v, want one holder and a larger token", h, previous)
 		}
 	}
-	return overlaps
 }

@@ -25,12 +25,11 @@ import (
 )
 
 var (
-	name     = flag.String("name", "", "name of the replica")
-	prefix   = flag.String("prefix", "", "Config.Prefix")
-	period   = flag.Duration("period", time.Minute, "time between two ticks; must divide a minute")
-	guard    = flag.Duration("guard", schedule.DefaultGuard, "WithGuard")
-	takeover = flag.Bool("takeover", false, "pass WithTakeover, which the last release needs")
-	stage    = flag.String("stage", "", `"before" or "during" the move from another elector`)
+	name   = flag.String("name", "", "name of the replica")
+	prefix = flag.String("prefix", "", "Config.Prefix")
+	period = flag.Duration("period", time.Minute, "time between two ticks; must divide a minute")
+	guard  = flag.Duration("guard", schedule.DefaultGuard, "WithGuard")
+	stage  = flag.String("stage", "", `"before" or "during" the move from another elector`)
 )
 
 // nodeTimeout is the maximum, because the machine may be busy.
@@ -58,11 +57,8 @@ func serve(ctx context.Context) error {
 	client := must(redlock.New(redlock.Config{Addrs: flag.Args(), Prefix: *prefix, Identity: *name,
 		NodeTimeout: nodeTimeout}))
 	defer client.Close()
-	opts := []schedule.ElectorOption{schedule.WithGuard(*guard), schedule.WithOnChange(writeChange)}
-	if *takeover {
-		opts = append(opts, schedule.WithTakeover(30*time.Second))
-	}
-	elector := must(schedule.NewElector(client, "cron", opts...))
+	elector := must(schedule.NewElector(client, "cron", schedule.WithGuard(*guard),
+		schedule.WithOnChange(writeChange)))
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	scheduler := startGocron(elector)

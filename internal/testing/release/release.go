@@ -16,8 +16,8 @@ import (
 
 // Version and commit name the last release. A rolling deploy is promised only from there.
 const (
-	Version = "v0.17.0"
-	commit  = "e0c3bb46"
+	Version = "v0.18.0"
+	commit  = "1209e65d"
 )
 
 // building lets one build run at a time. With an empty cache, concurrent builds would each compile

@@ -1,6 +1,6 @@
 // Command contender keeps taking the lock "order" until its standard input is closed. For each hold
-// it prints the fencing token and three times, in Unix nanoseconds: when it asked, and when it
-// first and last saw the lock valid. Its arguments are the TTL and the nodes' addresses.
+// it prints the fencing token and two times, in Unix nanoseconds: when it first and last saw the
+// lock valid. Its arguments are the TTL and the nodes' addresses.
 package main
 
 import (
@@ -32,18 +32,17 @@ func main() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 	}()
 	for ctx.Err() == nil {
-		asked := time.Now()
 		if lock, err := client.Lock(ctx, "order"); err == nil {
-			hold(lock, asked)
+			hold(lock)
 		}
 	}
 }
 
-func hold(lock *redlock.Lock, asked time.Time) {
+func hold(lock *redlock.Lock) {
 	began := time.Now()
 	time.Sleep(5 * time.Millisecond)
 	if ended := time.Now(); lock.Remaining() > 0 {
-		fmt.Println(lock.Token(), asked.UnixNano(), began.UnixNano(), ended.UnixNano())
+		fmt.Println(lock.Token(), began.UnixNano(), ended.UnixNano())
 	}
 	_ = lock.Unlock(context.Background()) // if a node is late, the key expires
 }
