@@ -165,6 +165,15 @@ var electorMutants = []Mutant{
 		Run:     "^TestAMarkIsARunUnlessAMajorityShowsThatItLacksIt$",
 	},
 	{
+		Name:    "a canceled leader waits only briefly for its mark",
+		Rule:    "a leader awaits the answer of slow nodes, because they store its mark",
+		File:    "schedule/internal/elector/confirm.go",
+		Old:     "request, cancel := detach(ctx)",
+		New:     "request, cancel := detach(ctx)\n\tcontext.AfterFunc(ctx, func() { time.AfterFunc(250*time.Millisecond, cancel) })",
+		Package: "./schedule/internal/elector",
+		Run:     "^TestAShutdownDuringTheLeadersRoundTripCostsNoTick$",
+	},
+	{
 		Name:    "the leader does not ask the nodes",
 		Rule:    "IsLeader asks a majority of the nodes at each tick",
 		File:    "schedule/internal/elector/tick.go",
