@@ -87,12 +87,14 @@ func TestAUsedLeaderKeepsItsLease(t *testing.T) {
 		e.ok(leader.StopJobs())
 		e.sleepUntil(140 * time.Second)
 		e.wantLeader(leader.Elector)
+		e.wantResignations(0)
 	})
 	inElection(t, "after work under Term", func(e *election) {
 		leader, _ := e.joinWithoutJobs(), e.join()
 		e.keepLease(leader)
 		e.sleepUntil(80 * time.Second)
 		e.wantLeader(leader)
+		e.wantResignations(0)
 	})
 	// The standby asks at 1:01, and the leader reads that from 1:03.3 to 1:03.7.
 	inElection(t, "if it is first used while it reads the request", func(e *election) {
@@ -103,6 +105,7 @@ func TestAUsedLeaderKeepsItsLease(t *testing.T) {
 		e.keepLease(leader)
 		e.sleepUntil(80 * time.Second)
 		e.wantLeader(leader)
+		e.wantResignations(0)
 	})
 }
 
@@ -113,6 +116,7 @@ func TestAStandbyAsksOnlyIfItCanStartTheTick(t *testing.T) {
 		leader, _ := e.joinWithoutJobs(), e.join()
 		e.sleepUntil(80 * time.Second)
 		e.wantLeader(leader)
+		e.wantResignations(0)
 	})
 	inElection(t, "not for a health check", func(e *election) {
 		e.crontab("0 0 3 * * *")
@@ -122,5 +126,6 @@ func TestAStandbyAsksOnlyIfItCanStartTheTick(t *testing.T) {
 			time.Sleep(10 * time.Second)
 		}
 		e.wantLeader(leader.Elector)
+		e.wantResignations(0)
 	})
 }
