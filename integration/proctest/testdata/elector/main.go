@@ -1,4 +1,4 @@
-// Command elector is like ../replica, but plain gocron with one crontab and an Elector with its
+// Command elector is like ../replica, but plain gocron with crontabs and an Elector with its
 // defaults. SIGTERM or the end of its input stops it. It must also compile with the last release.
 package main
 
@@ -11,6 +11,8 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"runtime"
+	"sync"
 	"syscall"
 	"time"
 
@@ -22,12 +24,15 @@ import (
 
 var (
 	name   = flag.String("name", "", "name of the replica")
-	period = flag.Duration("period", time.Minute, "period of the job; must divide a minute")
+	jobs   = flag.Int("jobs", 1, "number of jobs")
+	period = flag.Duration("period", time.Minute, "period of the jobs; must divide a minute")
+	procs  = flag.Int("procs", 0, "GOMAXPROCS; 0 leaves the default")
 	ttl    = flag.Duration("ttl", 0, "TTL of the client's locks")
 )
 
 func main() {
 	flag.Parse()
+	runtime.GOMAXPROCS(*procs)
 	client, err := redlock.New(redlock.Config{Addrs: flag.Args(), Identity: *name, TTL: *ttl,
 		NodeTimeout: *ttl / 4}) // the maximum, because the machine may be busy
 	check(err)
@@ -38,12 +43,14 @@ func main() {
 		}
 	}))
 	check(err)
-	s, err := gocron.NewScheduler(gocron.WithDistributedElector(elector),
+	s, err := gocron.NewScheduler(gocron.WithDistributedElector(&counter{Elector: elector}),
 		gocron.WithLocation(time.UTC))
 	check(err)
-	_, err = s.NewJob(gocron.CronJob(fmt.Sprintf("*/%.0f * * * * *", period.Seconds()), true),
-		gocron.NewTask(run))
-	check(err)
+	for i := range *jobs {
+		_, err = s.NewJob(gocron.CronJob(fmt.Sprintf("*/%.0f * * * * *", period.Seconds()), true),
+			gocron.NewTask(run, fmt.Sprint("job-", i)))
+		check(err)
+	}
 	s.Start()
 	write("ready", schedule.Tick{})
 	go func() {
@@ -56,10 +63,39 @@ func main() {
 	check(client.Close())
 }
 
-// run counts for the latest tick, because gocron does not tell a task its own.
-func run() {
+// A counter writes the event "asked" when gocron has asked for all jobs of a tick.
+type counter struct {
+	gocron.Elector
+
+	mu    sync.Mutex // guards the fields below
+	tick  time.Time
+	calls int
+}
+
+func (c *counter) IsLeader(ctx context.Context) error {
+	c.count()
+	return c.Elector.IsLeader(ctx)
+}
+
+func (c *counter) count() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if tick := latestTick(); !tick.Equal(c.tick) {
+		c.tick = tick
+		c.calls = 0
+	}
+	c.calls++
+	if c.calls == *jobs {
+		write("asked", schedule.Tick{At: c.tick})
+	}
+}
+
+func run(job string) { write("began", schedule.Tick{Job: job, At: latestTick()}) }
+
+// latestTick stands in for the tick of a call or a run, which gocron does not pass on.
+func latestTick() time.Time {
 	const early = time.Second // by the wall clock, a timer can fire a little early
-	write("began", schedule.Tick{Job: "crontab", At: time.Now().Add(early).Truncate(*period)})
+	return time.Now().Add(early).Truncate(*period)
 }
 
 func write(kind string, tick schedule.Tick) {
