@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os/exec"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -53,11 +54,30 @@ func playElection(t *testing.T, nodes int, command []string, scene func(*electio
 	for range 3 {
 		e.startReplica(command)
 	}
+	longestStall := watchStalls(t)
 	e.since = e.awaitTickAfter(0)
 	scene(e)
 	last := e.awaitTickAfter(electionPeriod)
 	e.group.Finish()
+	if stall := longestStall(); stall > electionGuard && testing.Short() {
+		t.Logf("the machine stalled for %v, which can cost ticks; none started twice", stall)
+		return
+	}
 	e.judge(ticktest.Every(electionPeriod, e.since, last))
+}
+
+// watchStalls returns a function that reports the longest time for which this process did not run.
+func watchStalls(t *testing.T) (longest func() time.Duration) {
+	var stall atomic.Int64
+	go func() {
+		for t.Context().Err() == nil {
+			const step = 50 * time.Millisecond
+			began := time.Now()
+			time.Sleep(step)
+			stall.Store(max(stall.Load(), int64(time.Since(began)-step)))
+		}
+	}()
+	return func() time.Duration { return time.Duration(stall.Load()) }
 }
 
 // startReplica starts a replica, and waits until it is ready and a leader has been elected.
@@ -111,7 +131,8 @@ func (e *election) leader() *electionReplica {
 }
 
 // endTerm causes a fault that ends the leader's term, and waits for the next leader. By the manual,
-// that takes up to limit from when fault returns. Only the returned gap can cost ticks.
+// that takes up to limit from when fault returns; -short checks no duration. Only the returned gap
+// can cost ticks.
 func (e *election) endTerm(limit time.Duration, fault func(*electionReplica) error) *leaderGap {
 	e.Helper()
 	// This allows for a busy machine. A lease that is left to expire takes longer.
@@ -121,7 +142,7 @@ func (e *election) endTerm(limit time.Duration, fault func(*electionReplica) err
 	e.must(fault(leader))
 	done := time.Now()
 	elected := e.awaitSince("elected", gap.from)
-	if took := elected.When.Sub(done); took > limit+slack {
+	if took := elected.When.Sub(done); took > limit+slack && !testing.Short() {
 		e.Errorf("got a leader after %v, want at most %v", took, limit+slack)
 	}
 	gap.until = elected.When

@@ -13,6 +13,9 @@ import (
 // Tests of plain gocron with an Elector, whose replicas are processes. In each scene, no tick may
 // start twice, and a tick may be missed only in a gap from endTerm.
 //
+// The gate runs the scenes that -short leaves: a crash of the leader, a partition, empty restarts,
+// and a rolling deploy from the last release.
+//
 // The tests build before they call t.Parallel, or the compiler would slow other tests' nodes down.
 
 func buildElector(t *testing.T) (binary string) {
@@ -35,8 +38,8 @@ func TestAnElectionSurvivesFaults(t *testing.T) {
 		"leader frozen":              {nodes: 3, play: freezeLeader},
 		"leader resigns":             {nodes: 3, play: resignLeader},
 		"minority dies":              {nodes: 5, play: killMinority},
-		"minority restarts empty":    {nodes: 5, play: restartMinority},
-		"majority down":              {nodes: 3, play: restartMajority},
+		"minority restarts empty":    {nodes: 5, play: restartMinority, short: true},
+		"majority down":              {nodes: 3, play: restartMajority, short: true},
 		"rolling restart":            {nodes: 3, play: restartEachNode},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -160,7 +163,6 @@ func TestAnElectionSurvivesARollingDeploy(t *testing.T) {
 }
 
 func TestAnElectionSurvivesAnUpgradeAndARollback(t *testing.T) {
-	long.Test(t)
 	binary := buildElector(t)
 	released := release.Build(t, "internal/electorreplica/main.go", "internal/electorreplica/move.go")
 	t.Parallel()

@@ -386,7 +386,15 @@ func TestAServerThatNeverAnsweredMayWantTLS(t *testing.T) {
 	} {
 		cfg.NodeTimeout = 50 * time.Millisecond
 		cfg.ConnectTimeout = 100 * time.Millisecond
-		f.wantAdvice(cfg, "If the server requires TLS")
+		// On a busy machine, the dial itself can time out. That error rightly has no such advice.
+		realclient.Eventually(t, "the advice comes once", func() error {
+			const advice = "If the server requires TLS"
+			_, err := f.open(cfg).TryLock(t.Context(), "k")
+			if strings.Count(fmt.Sprint(err), advice) != 1 {
+				return fmt.Errorf("got %v, want %q", err, advice)
+			}
+			return nil
+		})
 	}
 }
 

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -173,28 +173,28 @@ func TestDialErrorIsReturnedOnFirstUse(t *testing.T) {
 // connection must not be reused, because the node may be back by then.
 func TestLateDialErrorDoesNotReachTheNextCaller(t *testing.T) {
 	t.Parallel()
-	ctx, giveUp := context.WithCancel(t.Context())
-	gaveUp := make(chan struct{})
-	var dials atomic.Int32
-	client := redis.NewClient(&redis.Options{MaxRetries: -1,
-		Dialer: boundedDialer(context.Background(), maxElements,
-			func(context.Context, string, string) (net.Conn, error) {
-				n := dials.Add(1)
-				if n == 1 {
-					giveUp()
-					<-gaveUp
-				}
-				return nil, fmt.Errorf("dial %d", n)
-			})})
-	defer client.Close()
-	if err := client.Ping(ctx).Err(); !errors.Is(err, context.Canceled) {
-		t.Errorf("got error %v, want context.Canceled", err)
-	}
-	close(gaveUp)
-	for began := time.Now(); client.PoolStats().IdleConns == 0 && time.Since(began) < time.Second; {
-		runtime.Gosched()
-	}
-	if err := client.Ping(t.Context()).Err(); err == nil || err.Error() != "dial 2" {
-		t.Errorf("got error %v, want the error of a second dial", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		ctx, giveUp := context.WithCancel(t.Context())
+		gaveUp := make(chan struct{})
+		var dials atomic.Int32
+		client := redis.NewClient(&redis.Options{MaxRetries: -1,
+			Dialer: boundedDialer(context.Background(), maxElements,
+				func(context.Context, string, string) (net.Conn, error) {
+					n := dials.Add(1)
+					if n == 1 {
+						giveUp()
+						<-gaveUp
+					}
+					return nil, fmt.Errorf("dial %d", n)
+				})})
+		defer client.Close()
+		if err := client.Ping(ctx).Err(); !errors.Is(err, context.Canceled) {
+			t.Errorf("got error %v, want context.Canceled", err)
+		}
+		close(gaveUp)
+		synctest.Wait() // until go-redis has the result of the first dial
+		if err := client.Ping(t.Context()).Err(); err == nil || err.Error() != "dial 2" {
+			t.Errorf("got error %v, want the error of a second dial", err)
+		}
+	})
 }

@@ -14,6 +14,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/redlock/redsyncpool"
@@ -259,7 +260,8 @@ func silentNode(t *testing.T) string {
 // timeout on every retry.
 func TestACommandEndsWithItsContext(t *testing.T) {
 	t.Parallel()
-	client := goredis.NewClient(&goredis.Options{Addr: silentNode(t), ReadTimeout: time.Minute})
+	const never = -1
+	client := goredis.NewClient(&goredis.Options{Addr: silentNode(t), ReadTimeout: never})
 	t.Cleanup(func() { client.Close() })
 	pool := poolsOf(t, client)[0]
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
@@ -268,12 +270,8 @@ func TestACommandEndsWithItsContext(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
 	if ok, err := c.SetNX("k", "v", time.Minute); ok || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v, %v; want the context's error", ok, err)
-	}
-	if took := time.Since(began); took >= time.Minute {
-		t.Errorf("it took %v: the client's timeout ended it, not the context", took)
 	}
 	if _, err := c.Get("k"); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("after the deadline: %v, want the context's error", err)
@@ -293,9 +291,11 @@ func TestNilContextIsAllowed(t *testing.T) {
 	wantAnswer(t, "set", ok, err, true)
 }
 
-// One node of three is silent: redsync still locks, extends, and unlocks.
+// One node of three is silent: redsync still locks, extends, and unlocks. Each of its calls waits
+// for that node until its timeout, so the timeout cannot be long enough for every machine.
 func TestASilentMinorityCostsNoLock(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	addrs := append(embedded.ForTest(t, 2).Addrs(), silentNode(t))
 	rs := redsync.New(poolsOf(t, clientsOf(t, addrs)...)...)
 	const timeout = 3 * time.Second // enough for healthy nodes on a busy machine

@@ -2,6 +2,7 @@ package claim
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/window"
@@ -9,25 +10,34 @@ import (
 
 func TestAwaitBurstYieldsWhileTicksArrive(t *testing.T) {
 	t.Parallel()
-	const waves = 5
-	yields := 0
-	awaitBurst(time.Now().Add(time.Minute), func() {
-		if yields++; yields <= waves {
-			arrivals.Add(initialClaims + 1)
+	synctest.Test(t, func(t *testing.T) {
+		const waves = 5
+		yields := 0
+		awaitBurst(time.Now().Add(time.Minute), func() {
+			if yields++; yields <= waves {
+				arrivals.Add(initialClaims + 1)
+			}
+		})
+		if yields <= waves { // ticks of parallel tests can cause additional yields
+			t.Errorf("got %d yields, want more than %d", yields, waves)
 		}
 	})
-	if yields <= waves { // ticks of parallel tests can cause additional yields
-		t.Errorf("got %d yields, want more than %d", yields, waves)
-	}
 }
 
 func TestAwaitBurstIsBounded(t *testing.T) {
 	t.Parallel()
-	began := time.Now()
-	awaitBurst(began.Add(4*time.Millisecond), func() {
-		arrivals.Add(initialClaims + 1)
-		if time.Since(began) > 10*time.Second {
-			t.Fatal("awaitBurst is still waiting after 10s")
+	synctest.Test(t, func(t *testing.T) {
+		for left, limit := range map[time.Duration]time.Duration{
+			400 * time.Millisecond: 100 * time.Millisecond, time.Minute: maxBurstWait,
+		} {
+			began := time.Now()
+			awaitBurst(began.Add(left), func() {
+				arrivals.Add(initialClaims + 1)
+				time.Sleep(10 * time.Millisecond)
+				if took := time.Since(began); took > limit {
+					t.Fatalf("with %v left: still waiting after %v, want at most %v", left, took, limit)
+				}
+			})
 		}
 	})
 }

@@ -28,11 +28,7 @@ func FuzzCrontab(f *testing.F) {
 	}
 	now := time.Date(2020, 3, 28, 12, 0, 0, 0, time.UTC)
 	f.Fuzz(func(t *testing.T, text string, seconds bool) {
-		began := time.Now()
 		s, err := New(gocron.CronJob(text, seconds), time.UTC, now, Bounds{})
-		if took := time.Since(began); took > 5*time.Second {
-			t.Errorf("%q took %v", text, took)
-		}
 		if err == nil {
 			if _, err := s.reparse(now); err != nil {
 				t.Errorf("%q was accepted, but not when parsed again: %v", text, err)

@@ -19,7 +19,9 @@ func (s *stored) wantHistories(ctx context.Context, t *testing.T, client *redloc
 	if len(s.Jobs) == 0 { // the first release stored none
 		return
 	}
-	jobs, err := schedule.ReadJobs(ctx, client)
+	jobs, err := answered(ctx, func() ([]schedule.JobRecord, error) {
+		return schedule.ReadJobs(ctx, client)
+	})
 	if err != nil || !slices.EqualFunc(jobs, s.Jobs, sameJob) {
 		t.Errorf("ReadJobs returns %+v, %v; want %+v", jobs, err, s.Jobs)
 	}
@@ -27,12 +29,17 @@ func (s *stored) wantHistories(ctx context.Context, t *testing.T, client *redloc
 		t.Errorf("the command lists:\n%s\nwant %d jobs", out, len(s.Jobs))
 	}
 	for job, want := range s.Histories {
-		history, err := schedule.ReadHistory(ctx, client, job)
+		history, err := answered(ctx, func() (schedule.History, error) {
+			return schedule.ReadHistory(ctx, client, job)
+		})
 		if err != nil || !slices.EqualFunc(history.Ticks, want, sameTick) {
 			t.Errorf("ReadHistory(%s) returns %v, %v; want %v", job, history.Ticks, err, want)
 		}
 		for _, tick := range want {
-			if got, err := schedule.Why(ctx, client, job, tick.Tick.At); err != nil || !sameTick(got, tick) {
+			got, err := answered(ctx, func() (schedule.TickRecord, error) {
+				return schedule.Why(ctx, client, job, tick.Tick.At)
+			})
+			if err != nil || !sameTick(got, tick) {
 				t.Errorf("Why(%s) returns %#v, %v; want %#v", job, got, err, tick)
 			}
 		}
@@ -62,7 +69,7 @@ func (s *stored) wantPaused(ctx context.Context, t *testing.T, client *redlock.C
 		})
 	}
 	must(t, await(schedule.FatePaused))
-	must(t, schedule.Resume(ctx, client, pausedJob))
+	must(t, retry(ctx, func() error { return schedule.Resume(ctx, client, pausedJob) }))
 	must(t, await(schedule.FateSucceeded))
 }
 

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"testing"
+
+	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // wantSpare checks that a lock whose key was evicted still has its holder.
@@ -14,7 +16,10 @@ func (s *stored) wantSpare(ctx context.Context, t *testing.T) {
 	must(t, allowEviction(ctx, s.addrs))
 	client := s.connect(t, "reads spares")
 	awaitNodes(ctx, client)
-	if status, err := client.Inspect(ctx, "evicted"); err != nil || status.Holder != "gone" {
+	status, err := answered(ctx, func() (redlock.Status, error) {
+		return client.Inspect(ctx, "evicted")
+	})
+	if err != nil || status.Holder != "gone" {
 		t.Errorf("Inspect(evicted) says holder %q, %v; want gone", status.Holder, err)
 	}
 }
