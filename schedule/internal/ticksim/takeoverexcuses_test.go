@@ -1,0 +1,149 @@
+package ticksim
+
+import (
+	"slices"
+	"time"
+)
+
+// This file has all that TestTakeover excuses. Each excuse function returns its reason, or "".
+
+// excuseRepeat excuses the second run of a tick. A standby must never take over such a tick.
+func (c *takeoverChecker) excuseRepeat(run *gocronCall) string {
+	if run.led && run.lateness() > guard {
+		return "gocron asked the leader later than the guard"
+	}
+	return ""
+}
+
+// excuseOverlap excuses a run that starts during an earlier one on another replica. An Elector
+// that gives up its lease of its own accord has no excuse.
+func (c *takeoverChecker) excuseOverlap(earlier, run *gocronCall) string {
+	if anyWithin(earlier.by.history.leaves, earlier.asked, run.answered) {
+		return "the old leader had crashed, lost the lease, or called Close or Resign"
+	}
+	return ""
+}
+
+// excuseSilence excuses a tick that has neither a run nor a warning.
+func (c *takeoverChecker) excuseSilence(tick gocronTick) string {
+	if why := c.excuseUnseen(tick); why != "" {
+		return why
+	}
+	_, named := c.warningOf(tick)
+	switch {
+	case c.wasPaused(tick):
+		return "the leader had called StopJobs, and then called Start"
+	case c.single:
+	case named:
+		return "the replica that knew of it crashed before its warning"
+	case !c.hadReplica(tick):
+		return "no replica's gocron was running"
+	}
+	return ""
+}
+
+// excuseCost excuses a tick that has cost more than the row of its event allows.
+func (c *takeoverChecker) excuseCost(tick gocronTick) string {
+	if c.wasQueuedOnStandby(tick) {
+		return "it was queued on a standby, behind a call that waited in vain"
+	}
+	return c.excuseUnseen(tick)
+}
+
+// excuseUnseen excuses a loss that a standby can neither prevent nor see.
+func (c *takeoverChecker) excuseUnseen(tick gocronTick) string {
+	switch {
+	case c.wasUpdated(tick):
+		return "an Update met a call of its job"
+	case c.metBusyLeader(tick):
+		return "it had to wait for a run on the leader"
+	case c.wasInterrupted(tick):
+		return "the leader failed or stopped while it started jobs"
+	}
+	return ""
+}
+
+// wasQueuedOnStandby reports whether gocron kept the tick from a standby until an earlier call had
+// waited for the whole limit of WithTakeover.
+func (c *takeoverChecker) wasQueuedOnStandby(tick gocronTick) bool {
+	return slices.ContainsFunc(c.callsOf[tick], func(call *gocronCall) bool {
+		return slices.ContainsFunc(c.calls, func(earlier *gocronCall) bool {
+			expired := earlier.err != nil && earlier.answered-earlier.asked >= takeoverLimit
+			return expired && earlier.by == call.by && (call.began-earlier.answered).Abs() < guard/2
+		})
+	})
+}
+
+// wasUpdated reports whether an Update has canceled a call for the tick, or for the one before.
+func (c *takeoverChecker) wasUpdated(tick gocronTick) bool {
+	return slices.ContainsFunc(c.calls, func(call *gocronCall) bool {
+		near := call.job == tick.job && call.at <= tick.at &&
+			tick.at <= call.answered+c.skew+c.jobs[tick.job].period
+		return near && slices.ContainsFunc(c.updates, func(u gocronTick) bool {
+			return u.job == tick.job && call.began <= u.at && u.at <= call.answered
+		})
+	})
+}
+
+// metBusyLeader reports whether a leader's gocron has fired the tick while runs took up its job's
+// singleton, or all slots. gocron then skips or queues it, as it would without an Elector.
+func (c *takeoverChecker) metBusyLeader(tick gocronTick) bool {
+	var nextLeader *gocronReplica // for a tick between two terms
+	isLater := func(run *gocronCall) bool { return run.answered > tick.at }
+	if i := slices.IndexFunc(c.runs, isLater); i >= 0 {
+		nextLeader = c.runs[i].by
+	}
+	busy := make(map[*gocronReplica]uint)
+	for _, run := range c.runs {
+		due := tick.at - run.by.skew
+		led, fired := run.by.history.firedAsLeader[tick]
+		isLeader := led || (fired && run.by == nextLeader)
+		if !isLeader || run.began > due+confirmTime || c.ended(run) < due {
+			continue
+		}
+		busy[run.by]++
+		ownRun := run.job == tick.job && run.at != tick.at && c.jobs[tick.job].singleton != 0
+		if ownRun || busy[run.by] == c.limit {
+			return true
+		}
+	}
+	return false
+}
+
+// wasInterrupted reports whether a leader has stored a mark at about the time of the tick, and has
+// failed or stopped before it got to the tick. A standby cannot see for which job a mark was.
+func (c *takeoverChecker) wasInterrupted(tick gocronTick) bool {
+	return slices.ContainsFunc(c.calls, func(call *gocronCall) bool {
+		r := call.by
+		mark := call.asked + r.skew
+		mayHaveMarked := call.led || call.err == nil
+		if !mayHaveMarked || (mark-tick.at).Abs() > guard+confirmTime {
+			return false
+		}
+		burst := time.Duration(len(c.jobs))*r.perCall + confirmTime
+		until := max(tick.at-r.skew+burst, call.asked+confirmTime)
+		faults := slices.Concat(r.history.halts, r.history.leaves)
+		return anyWithin(faults, call.asked, until)
+	})
+}
+
+// wasPaused reports whether the tick was due between a leader's calls of StopJobs and Start.
+func (c *takeoverChecker) wasPaused(tick gocronTick) bool {
+	return slices.ContainsFunc(c.all, func(r *gocronReplica) bool {
+		return slices.ContainsFunc(r.history.pauses, func(p [2]time.Duration) bool {
+			return p[0] <= tick.at-r.skew && tick.at-r.skew <= p[1]
+		})
+	})
+}
+
+// hadReplica reports whether any replica was running when the tick was due by its clock.
+func (c *takeoverChecker) hadReplica(tick gocronTick) bool {
+	return slices.ContainsFunc(c.all, func(r *gocronReplica) bool {
+		due := tick.at - r.skew
+		return r.history.started <= due && due < r.history.ended
+	})
+}
+
+func anyWithin(times []time.Duration, from, to time.Duration) bool {
+	return slices.ContainsFunc(times, func(at time.Duration) bool { return from <= at && at <= to })
+}
