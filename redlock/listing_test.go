@@ -134,6 +134,23 @@ func TestAnEmptyServerNeedsAMajorityOfThoseThatItsClusterLists(t *testing.T) {
 	})
 }
 
+func TestDeadMembersOfAClusterCountOnlyUpToThreeServers(t *testing.T) {
+	t.Parallel()
+	const failed = "d1 :0@0 slave,fail me 0 0 1 disconnected\n" +
+		"d2 :0@0 slave,noaddr - 0 0 1 disconnected\n"
+	synctest.Test(t, func(t *testing.T) {
+		route := &slotRoute{primary: fakenode.New("primary")}
+		route.list(0, failed)
+		client := slotClient(t, route, slotPrefix)
+		wantStopFor(t, client, "may have been promoted")
+		route.primary.ShowReplicas(1, 0)
+		route.list(1, strings.Repeat("d0 :0@0 slave,fail? me 0 0 1 disconnected\n", 2)+failed)
+		wantStopFor(t, client, "may have been promoted") // only this primary suspects those two
+		route.list(1, failed)
+		wantResumed(t, client)
+	})
+}
+
 func TestAnEmptyServerWaitsForAPrimaryWithoutSlots(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -21,7 +21,8 @@
 // A loss of data can erase the number of servers. It is safe only with min-replicas-to-write, with
 // the list of the sentinels or the cluster ([Config.Listed]), or if the old primary stops before
 // its address moves, and stays stopped. Redis counts the replicas for that setting, and can count
-// more of them than a client does; see [Config.MinReplicas].
+// more of them than a client does; see [Config.MinReplicas]. With over three servers, the list is
+// safe only if enough of them do not seem gone; see [Config.Gone].
 //
 // # What the model leaves out
 //
