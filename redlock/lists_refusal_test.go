@@ -58,6 +58,13 @@ func (f *fixture) pod(name, list string) *listUser {
 	return u
 }
 
+// cut partitions the client from the given nodes, or ends that.
+func (u *listUser) cut(nodes string, on bool) {
+	for _, r := range nodes {
+		u.links[r].Faults().Partition(on)
+	}
+}
+
 // tryFree takes and releases a lock that no other client wants.
 func (f *fixture) tryFree(u *listUser) error {
 	l, err := u.TryLock(f.Context(), "free for "+u.name)
@@ -299,23 +306,52 @@ func TestAWrongPodNeverStopsTheFleet(t *testing.T) {
 	})
 }
 
+// The old replica loses all nodes, or keeps C, which the fleet then replaces.
 func TestAReplicaThatWasCutOffDuringAChangeDoesNotStopTheFleet(t *testing.T) {
 	t.Parallel()
+	for _, lost := range []string{"ABC", "AB"} {
+		onVotingNodes(t, func(f *fixture) {
+			old := f.pod("old", "ABC")
+			time.Sleep(time.Minute)
+			old.cut(lost, true)
+			time.Sleep(time.Minute)
+			fleet := f.pod("fleet", "ABD")
+			time.Sleep(time.Minute)
+			old.cut(lost, false)
+			during(35*time.Second, func() { f.wantGrant(fleet) })
+			f.wantRefusal(old)
+		})
+	}
+}
+
+// The fleet reaches only A for a while, so the wrong pod resumes.
+func TestAFleetWithoutAMajorityKeepsItsRankOnASharedNode(t *testing.T) {
+	t.Parallel()
 	onVotingNodes(t, func(f *fixture) {
-		old := f.pod("old", "ABC")
-		cut := func(on bool) {
-			for _, link := range old.links {
-				link.Faults().Partition(on)
-			}
-		}
-		time.Sleep(time.Hour / 10)
-		cut(true)
+		fleet := f.pod("fleet", "ABC")
 		time.Sleep(time.Minute)
-		fleet := f.pod("fleet", "ABD")
+		wrong := f.pod("wrong", "ADE")
+		fleet.cut("BC", true)
 		time.Sleep(time.Minute)
-		cut(false)
-		during(time.Minute, func() { f.wantGrant(fleet) })
-		f.wantRefusal(old)
+		fleet.cut("BC", false)
+		time.Sleep(time.Second)
+		during(35*time.Second, func() { f.wantGrant(fleet) })
+		f.wantRefusal(wrong)
+	})
+}
+
+// Only the wrong pod reaches A for a while, so it resumes.
+func TestAFleetThatKeepsItsMajorityKeepsItsRank(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		fleet := f.pod("fleet", "ABC")
+		time.Sleep(2 * time.Second)
+		wrong := f.pod("wrong", "ADE")
+		fleet.cut("A", true)
+		time.Sleep(time.Minute)
+		fleet.cut("A", false)
+		during(35*time.Second, func() { f.wantGrant(fleet) })
+		f.wantRefusal(wrong)
 	})
 }
 
