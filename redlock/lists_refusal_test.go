@@ -39,13 +39,16 @@ func onVotingNodes(t *testing.T, test func(f *fixture)) {
 
 // pod returns a client as on real servers. A lower-case node is joining. All pods have the same
 // addresses, except those whose names begin with "alias".
-func (f *fixture) pod(name, list string) *listUser {
+func (f *fixture) pod(name, list string, change ...func(*redlock.Config)) *listUser {
 	f.Helper()
 	u, host := &listUser{name: name, links: make(map[rune]*listLink)}, "redis"
 	if strings.HasPrefix(name, "alias") {
 		host = name
 	}
 	cfg := redlock.Config{Identity: name, Logger: slog.New(slog.NewTextHandler(&u.log, nil))}
+	for _, change := range change {
+		change(&cfg)
+	}
 	var nodes []redisnode.Node
 	for _, r := range list {
 		link := &listLink{Link: f.letter(r).Link(), addr: listAddr(host, unicode.ToUpper(r))}
@@ -142,14 +145,34 @@ func TestTheFirstCallNamesTheListBeforeAQuarantine(t *testing.T) {
 // D and E alone could grant the lock.
 func TestTheFirstLockWaitsForASlowerSharedNode(t *testing.T) {
 	t.Parallel()
-	onVotingNodes(t, func(f *fixture) {
-		f.pod("fleet", "ABC")
-		time.Sleep(time.Minute)
-		delayReplies(10*time.Millisecond, f.letter('A'))
-		f.wantRefusal(f.pod("later", "ADE"))
-		f.letter('E').Pause()
-		f.wantRefusal(f.pod("beside a silent node", "ACDE"))
-	})
+	for _, trip := range []time.Duration{10, 40, 100} {
+		onVotingNodes(t, func(f *fixture) {
+			f.pod("fleet", "ABC")
+			time.Sleep(35 * time.Second)
+			delayReplies(trip*time.Millisecond, f.letter('A'))
+			f.wantRefusal(f.pod("later", "ADE"))
+			f.letter('E').Pause()
+			f.wantRefusal(f.pod("beside a silent node", "ACDE"))
+		})
+	}
+}
+
+// With the short TTL, each read waits for the whole NodeTimeout.
+func TestALoneClientGetsItsFirstLockBesideASilentNode(t *testing.T) {
+	t.Parallel()
+	for ttl, want := range map[time.Duration]time.Duration{
+		redlock.DefaultTTL: 2 * redlock.DefaultMinorityWait,
+		time.Second:        time.Second / 4,
+	} {
+		onVotingNodes(t, func(f *fixture) {
+			f.letter('C').Pause()
+			began := time.Now()
+			lone := f.pod("lone", "ABC", func(cfg *redlock.Config) { cfg.TTL = ttl })
+			time.Sleep(time.Millisecond) // or the bid would show first that C is silent
+			f.wantGrant(lone)
+			f.wantTook(began, want, want)
+		})
+	}
 }
 
 func TestOfListsThatStartTogetherExactlyOneGrantsLocks(t *testing.T) {
@@ -386,26 +409,24 @@ func TestEqualListsAreNeverRefused(t *testing.T) {
 func TestTheFirstLockTakesNoLongerForTheLists(t *testing.T) {
 	t.Parallel()
 	const trip = 40 * time.Millisecond
-	for _, inUse := range []bool{false, true} {
-		for _, silent := range []bool{false, true} {
-			onVotingNodes(t, func(f *fixture) {
-				if inUse {
-					f.pod("fleet", "ABC")
-					time.Sleep(time.Minute)
-				}
-				delayReplies(trip, f.nodes...)
-				if silent {
-					f.letter('C').Pause()
-				}
-				began := time.Now()
-				plain := &fixture{T: f.T, nodes: f.nodes[:3]}
-				f.mustLock(plain.user(redlock.Config{Prefix: "plain:"}), "k")
-				limit := time.Since(began)
-				began = time.Now()
-				f.mustLock(&user{Client: f.pod("new", "CBA").Client}, "k")
-				f.wantTook(began, trip, limit)
-			})
-		}
+	for _, c := range []struct{ inUse, silent bool }{{}, {inUse: true}, {inUse: true, silent: true}} {
+		onVotingNodes(t, func(f *fixture) {
+			if c.inUse {
+				f.pod("fleet", "ABC")
+				time.Sleep(time.Minute)
+			}
+			delayReplies(trip, f.nodes...)
+			if c.silent {
+				f.letter('C').Pause()
+			}
+			began := time.Now()
+			plain := &fixture{T: f.T, nodes: f.nodes[:3]}
+			f.mustLock(plain.user(redlock.Config{Prefix: "plain:"}), "k")
+			limit := time.Since(began)
+			began = time.Now()
+			f.mustLock(&user{Client: f.pod("new", "CBA").Client}, "k")
+			f.wantTook(began, trip, limit)
+		})
 	}
 }
 
