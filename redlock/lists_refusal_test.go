@@ -307,6 +307,21 @@ func TestALaterListResumesWhileAllSharedNodesAreDown(t *testing.T) {
 	})
 }
 
+// The service stops at each point of the time between two checks.
+func TestAStrayProgramDoesNotComeFirstInAShortStop(t *testing.T) {
+	t.Parallel()
+	for ran := 40 * time.Second; ran < time.Minute; ran += 4900 * time.Millisecond {
+		onVotingNodes(t, func(f *fixture) {
+			service := f.pod("service", "ABC")
+			time.Sleep(ran)
+			service.Close()
+			time.Sleep(19 * time.Second)
+			f.wantRefusal(f.pod("stray", "A"))
+			f.wantGrant(f.pod("next", "ABC"))
+		})
+	}
+}
+
 // While C is down, the wrong list is safe, and its pod resumes.
 func TestAWrongPodNeverStopsTheFleet(t *testing.T) {
 	t.Parallel()

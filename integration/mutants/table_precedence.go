@@ -147,6 +147,15 @@ var precedenceMutants = []Mutant{
 		Run:     "^TestAReplicaThatWasCutOffDuringAChangeDoesNotStopTheFleet$",
 	},
 	{
+		Name:    "later list: a record ages between checks",
+		Rule:    "a list keeps its rank through a stop of 20 s",
+		File:    "internal/nodelist/watch.go",
+		Old:     "w.checkWithin(listInterval - w.nodes.Timestamp(time.Now())%listInterval",
+		New:     "w.checkWithin(2*listInterval - w.nodes.Timestamp(time.Now())%listInterval",
+		Package: "./redlock",
+		Run:     "^TestAStrayProgramDoesNotComeFirstInAShortStop$",
+	},
+	{
 		Name:    "later list: an outage ends the wait",
 		Rule:    "a record that expires in an outage does not show that its list has gone",
 		File:    "internal/nodelist/check.go",
