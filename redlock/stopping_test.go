@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -103,6 +104,72 @@ func TestAnExitDuringWorkBlocksTheNameOnlyBriefly(t *testing.T) {
 				f.Errorf("the name was blocked for %v after the exit, want at most 2 s", blocked)
 			}
 			<-result
+		})
+	}
+}
+
+// closeDuringWork closes a client under n calls of Do, which go on until the test ends.
+func (f *fixture) closeDuringWork(u *user, n int) {
+	end := make(chan struct{})
+	var calls sync.WaitGroup
+	f.Cleanup(func() { close(end); calls.Wait() })
+	for i := range n {
+		calls.Go(func() {
+			_ = u.Do(context.Background(), fmt.Sprint(i), func(context.Context, *redlock.Lock) error {
+				<-end
+				return nil
+			})
+		})
+	}
+	time.Sleep(100 * time.Millisecond)
+	f.wantErr(u.Close())
+}
+
+func TestManyStoppingLocksGetALongerTTLAndFewerRenewals(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		u := f.warmUser()
+		for i := range 50 { // Close releases these, so they do not count
+			f.mustLock(u, fmt.Sprint("idle ", i))
+		}
+		f.closeDuringWork(u, 375)
+		longest, shortest := time.Duration(0), time.Hour
+		for range 40 {
+			synctest.Sleep(50 * time.Millisecond)
+			left := f.nodes[0].TTL("0")
+			longest, shortest = max(longest, left), min(shortest, left)
+		}
+		if longest.Round(time.Second/5) != 3*time.Second ||
+			shortest.Round(time.Second/5) != 2*time.Second {
+			f.Errorf("the key had %v to %v left, want 2 s to 3 s", shortest, longest)
+		}
+	})
+}
+
+// Each outage begins just before a renewal. Up to 250 locks survive it too.
+func TestMoreStoppingLocksSurviveTheSameOutage(t *testing.T) {
+	t.Parallel()
+	for _, locks := range []int{260, 330} {
+		inBubble(t, 1, func(f *fixture) {
+			node := f.nodes[0]
+			f.closeDuringWork(f.warmUser(), locks)
+			least, ttl := time.Hour, time.Duration(locks)*8*time.Millisecond
+			for range 100 {
+				synctest.Sleep(10 * time.Millisecond)
+				least = min(least, node.TTL("0"))
+			}
+			for range 100 {
+				if node.TTL("0") > least+10*time.Millisecond {
+					synctest.Sleep(10 * time.Millisecond)
+				}
+			}
+			node.Refuse("BUSY script", "extend")
+			time.Sleep(1400 * time.Millisecond)
+			node.Refuse("", "extend")
+			synctest.Sleep(ttl / 8)
+			if left := node.TTL("0"); left < time.Second {
+				f.Errorf("%d locks: a key has %v left after the outage, want a renewal", locks, left)
+			}
 		})
 	}
 }
