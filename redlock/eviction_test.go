@@ -217,6 +217,30 @@ func TestAnIdleClientSweepsAFullNode(t *testing.T) {
 	})
 }
 
+func TestAClientWithoutTheGuardSweepsWhileItIsUsed(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		f.setPolicy("volatile-lru")
+		u := f.user(redlock.Config{DisableRestartGuard: true})
+		f.warmUp(u)
+		const trip = 100 * time.Millisecond
+		delayReplies(trip, f.nodes...)
+		f.wantErr(f.mustLock(u, "message", redlock.WithMinHold(time.Second)).Unlock(f.Context()))
+		if got := f.spares(); got != 1 {
+			f.Fatalf("got %d spares, want that of the minimum hold", got)
+		}
+		for range 40 {
+			time.Sleep(time.Second)
+			began := time.Now()
+			f.wantErr(f.mustLock(u, "other").Unlock(f.Context()))
+			f.wantTook(began, 2*trip, 2*trip)
+		}
+		if spares, sweeps := f.spares(), f.nodes[0].Count("sweep"); spares != 0 || sweeps != 2 {
+			f.Errorf("got %d spares after %d sweeps, want none after 2", spares, sweeps)
+		}
+	})
+}
+
 func TestRealNodeWithNoevictionPaysNothingForSpares(t *testing.T) {
 	t.Parallel()
 	const locks = 200

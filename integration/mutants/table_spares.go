@@ -236,4 +236,13 @@ var spareMutants = []Mutant{
 		Package: "./redlock",
 		Run:     "^(TestTheNameOfAnUnusedNodeLapsesWithoutATTL)$",
 	},
+	{
+		Name:    "spares: no sweep without the restart guard",
+		Rule:    "a client without health checks deletes expired spares too",
+		File:    "internal/member/member.go",
+		Old:     "err == nil && !m.settings.Guard",
+		New:     "false",
+		Package: "./redlock",
+		Run:     "^TestAClientWithoutTheGuardSweepsWhileItIsUsed$",
+	},
 }
