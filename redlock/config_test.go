@@ -203,11 +203,11 @@ func TestRiskyConfigsLogAWarning(t *testing.T) {
 		wantMsgs []string // none: no warning
 	}{
 		"one node":  {1, redlock.Config{}, nil},
-		"two nodes": {2, redlock.Config{}, []string{"even number of nodes, 2", "than 1;"}},
+		"two nodes": {2, redlock.Config{}, []string{"even number of nodes, 2", "while 2 of"}},
 		"two nodes, hash tag": {2, redlock.Config{Prefix: "{app}:"},
 			[]string{"even number", "A whole Redis Cluster is one node"}},
 		"three nodes":         {3, redlock.Config{}, nil},
-		"four nodes":          {4, redlock.Config{}, []string{"even number of nodes, 4", "than 3;"}},
+		"four nodes":          {4, redlock.Config{}, []string{"even number of nodes, 4", "while 3 of"}},
 		"defaults below 1 ms": {3, redlock.Config{TTL: 3 * time.Millisecond}, nil},
 		"no restart guard": {3, redlock.Config{DisableRestartGuard: true},
 			[]string{"DisableRestartGuard"}},
