@@ -332,6 +332,20 @@ func TestURLOptionsAreAppliedOrReportedAsIgnored(t *testing.T) {
 	}
 }
 
+func TestThePoolSizesOfAnAddressOpenNoConnections(t *testing.T) {
+	t.Parallel()
+	node, err := redisnode.Dial("redis://127.0.0.1:1?min_idle_conns=7&pipeline_min_idle_conns=7"+
+		"&max_active_conns=1", time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Close()
+	o := node.Client().Options()
+	if got := [...]int{o.MinIdleConns, o.PipelineMinIdleConns, o.MaxActiveConns}; got != [3]int{} {
+		t.Errorf("got the sizes %v, want none", got)
+	}
+}
+
 // No part of an address before its last @ is ever shown, because it may hold a password. Everything
 // shown is printable and of limited length.
 func FuzzAddr(f *testing.F) {

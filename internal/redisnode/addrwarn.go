@@ -64,6 +64,6 @@ func AddrWarnings(addr string) (warnings []string) {
 // ignoredOptions are URL options that have no effect on locks. Dial overrides some of them. The
 // others configure pools and retries, which the engine implements itself.
 var ignoredOptions = []string{"dial_timeout", "max_active_conns", "max_concurrent_dials",
-	"max_idle_conns",
-	"max_retries", "max_retry_backoff", "min_idle_conns", "min_retry_backoff", "pipeline_pool_size",
-	"pool_fifo", "pool_size", "pool_timeout", "read_timeout", "write_timeout"}
+	"max_idle_conns", "max_retries", "max_retry_backoff", "min_idle_conns", "min_retry_backoff",
+	"pipeline_min_idle_conns", "pipeline_pool_size", "pool_fifo", "pool_size", "pool_timeout",
+	"read_timeout", "write_timeout"}
