@@ -82,7 +82,7 @@ var connectionCases = []remedyCase{
 		remedy: func(s *scene) { s.use(s.server) }, says: "check the port", advice: "check the port"},
 	{name: "unknown authority", server: serverWithTLS, onlyAtStart: true,
 		fault:  func(s *scene) { s.settings.tls = &tls.Config{} },
-		remedy: steps((*scene).useServersTLS, func(s *scene) { s.settings.ownClient = true }),
+		remedy: (*scene).useServersTLS,
 		says:   "trusts its authority", advice: "trusts its authority"},
 	{name: "no client certificate", server: serverWithTLS,
 		fault:  steps(configure("tls-auth-clients", "yes"), (*scene).dropConnections),

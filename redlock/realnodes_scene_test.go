@@ -85,6 +85,7 @@ func (s *scene) startService(cfg redlock.Config) *redlock.Client {
 		Node: func(change redlock.NodeChange) { fmt.Fprintln(&s.events, change.Err) }}
 	if !s.settings.ownClient {
 		cfg.Addrs = []string{s.settings.url()}
+		cfg.TLSConfig = s.settings.tls
 		return s.open(cfg)
 	}
 	own := s.settings.client(cfg)
@@ -104,9 +105,6 @@ func (o serviceSettings) url() string {
 	}
 	if o.masterName != "" {
 		u.RawQuery = "master_name=" + o.masterName
-	}
-	if o.tls != nil && o.tls.RootCAs != nil { // an address cannot name an authority
-		u.RawQuery = "skip_verify=true"
 	}
 	return u.String()
 }
@@ -148,7 +146,6 @@ func (s *scene) giveCertificate() {
 	s.must(err)
 	s.useServersTLS()
 	s.settings.tls.Certificates = []tls.Certificate{certificate}
-	s.settings.ownClient = true
 }
 
 // misspellHost uses a resolver that sends nothing.

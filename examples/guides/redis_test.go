@@ -12,7 +12,7 @@ import (
 )
 
 // These functions are compiled but never run, because their host names do not exist.
-var _, _, _ = connectThroughSentinel, connectToMember, connectWithTokens
+var _, _, _, _ = connectThroughSentinel, connectToMember, connectWithTLS, connectWithTokens
 
 func connectThroughSentinel() (*redlock.Client, error) {
 	client, err := redlock.New(redlock.Config{Addrs: []string{
@@ -26,6 +26,14 @@ func connectToMember() (*redlock.Client, error) {
 	client, err := redlock.New(redlock.Config{
 		Addrs:  []string{"any-member:6379"},
 		Prefix: "{billing}:",
+	})
+	return client, err
+}
+
+func connectWithTLS(roots *x509.CertPool, certificate tls.Certificate) (*redlock.Client, error) {
+	client, err := redlock.New(redlock.Config{
+		Addrs:     []string{"rediss://:secret@a:6379"},
+		TLSConfig: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{certificate}},
 	})
 	return client, err
 }
