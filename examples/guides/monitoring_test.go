@@ -29,8 +29,8 @@ func TestTheHandlersOfALockerAnswer(t *testing.T) {
 	})
 	mux.Handle("/jobs", handlers.Page(controls))
 	mux.Handle("/metrics", handlers.Metrics())
-	mux.Handle("/healthz", handlers.Health())
-	wantOK(t, mux, "/jobs", "/metrics", "/healthz")
+	mux.Handle("/healthz", handlers.Health()) // for readiness: /healthz?need=access
+	wantOK(t, mux, "/jobs", "/metrics", "/healthz", "/healthz?need=access")
 }
 
 func wantOK(t *testing.T, handler http.Handler, paths ...string) {

@@ -28,7 +28,7 @@ func routes(
 	mux := http.NewServeMux()
 	mux.Handle("/jobs/", adminOnly(password, http.StripPrefix("/jobs", page)))
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
-	mux.Handle("GET /healthz", handlers.Health())
+	mux.Handle("GET /healthz", handlers.Health()) // for readiness: /healthz?need=access
 	mux.Handle("GET /{$}", http.RedirectHandler("/jobs/", http.StatusFound))
 
 	mux.Handle("POST /orders/{item}", takeOrder(store))

@@ -11,6 +11,8 @@
 //	pendingReleases  retries releases that the node has not confirmed
 //	healthCheck      repeats the handshake, so that an idle client notices a restart
 //
+// A member also remembers whether the node has ever accepted the client; see [Group.DeniedAccess].
+//
 // A lone caller of the only node sends its own request; see [Group.Send].
 //
 // The Group holds what concerns all nodes: the workers that send, the majority that is preferred

@@ -9,7 +9,7 @@
 //
 //	mux.Handle("/jobs/", http.StripPrefix("/jobs", status.Page(s)))
 //	mux.Handle("/metrics", status.Metrics(s))
-//	mux.Handle("/healthz", status.Health(s))
+//	mux.Handle("/healthz", status.Health(s)) // for readiness: /healthz?need=access
 //
 // The handlers do no authentication. They show job and replica names, node addresses and the errors
 // of runs, so mount them behind your own login or on an internal port.

@@ -85,7 +85,7 @@ func (s *scene) start(slot int) {
 	s.replicas[slot], err = s.group.Start(port.Addr(), cmd)
 	s.check(err)
 	s.await("a healthy replica", func() bool {
-		status, _ := s.request(slot, "GET", "/healthz", "")
+		status, _ := s.request(slot, "GET", "/healthz?need=access", "")
 		return status == http.StatusOK
 	})
 }
