@@ -54,8 +54,8 @@ func TestAnElectionSurvivesFaults(t *testing.T) {
 
 func killLeader(e *election) { e.endTerm(electionLease, (*electionReplica).Kill) }
 
-// Until its lease ends, the leader stores each tick on the node that it still reaches. To a
-// standby, that looks like a run.
+// Until its lease ends, the leader stores each tick on the node that it still reaches. The other
+// nodes may be too new to prove that such a tick has not run.
 func cutLeaderFromMajority(e *election) {
 	gap := cutLeader(e, len(e.Nodes)/2+1)
 	gap.unprovenUntil = e.awaitSince("deposed", gap.from).When
