@@ -200,7 +200,10 @@ func (s *stored) wantPassedOn(ctx context.Context, t *testing.T, lock *redlock.L
 		}
 		return err
 	}))
-	_ = lock.Unlock(ctx) // if a node is late, the key expires
+	// If a node is late, the key expires.
+	if err := lock.Unlock(ctx); err != nil && !errors.Is(err, redlock.ErrNoQuorum) {
+		t.Errorf("Unlock says %v", err)
+	}
 	if err := <-got; err != nil {
 		t.Errorf("the next in line got %v, want the lock", err)
 	}
