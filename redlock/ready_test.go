@@ -153,6 +153,25 @@ func TestReadyWaitsBesideAnEarlierList(t *testing.T) {
 	})
 }
 
+// The new client reaches only D at first. Then A returns, which has the earlier list.
+func TestReadyWithAMinorityLetsNoLockSkipTheLists(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		f.pod("old", "ABC")
+		time.Sleep(time.Minute)
+		delayReplies(time.Millisecond, f.nodes[3]) // so that D answers after A and E have failed
+		later := f.pod("new", "ADE")
+		a, e := later.links['A'].Faults(), later.links['E'].Faults()
+		a.Down(true)
+		e.Down(true)
+		time.AfterFunc(3*time.Second, func() { a.Down(false) })
+		if err := later.Ready(f.withTimeout(10 * time.Second)); err == nil {
+			f.Error("Ready has succeeded beside an earlier list")
+		}
+		f.wantRefusal(later)
+	})
+}
+
 func TestReadyEndsWithItsContextOrTheClient(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 1, func(f *fixture) {
