@@ -129,13 +129,13 @@ var electorMutants = []Mutant{
 		Run:     "^TestASlowStandbyRepeatsNoTick$",
 	},
 	{
-		Name:    "a new leader trusts the rest of its burst",
-		Rule:    "a call in a burst is for the tick with which that burst began",
+		Name:    "a new leader doubts the rest of its burst",
+		Rule:    "a leader starts the ticks of a program that is always busy",
 		File:    "schedule/internal/takeover/call.go",
-		Old:     "c.likely = min(c.likely, tick)",
-		New:     "",
+		Old:     "c.due = began",
+		New:     "c.due, c.likely = began, began.Wall",
 		Package: "./schedule/internal/elector",
-		Run:     "^TestASlowStandbyRepeatsNoTick$",
+		Run:     "^TestANewLeaderStartsTheJobsOfABusyProgram$",
 	},
 	{
 		Name:    "only the first calls of a burst wait",

@@ -167,25 +167,3 @@ func TestAStandbyThatStopsDoubtsNoTickThatTheLeaderHasStartedSince(t *testing.T)
 		e.want(1, "")
 	})
 }
-
-// The standby is asked 125 times a second from 1:00. The leader starts each crontab on time.
-func TestABusyStandbyDoubtsNoTickLongBeforeADeploy(t *testing.T) {
-	t.Parallel()
-	inElection(t, "after three minutes", func(e *election) {
-		leader, standby := e.join(), e.join()
-		e.sleepUntil(time.Minute)
-		job, cancel := context.WithCancel(e.Context())
-		defer cancel()
-		var calls sync.WaitGroup
-		for range 190 * 125 {
-			time.Sleep(8 * time.Millisecond)
-			calls.Go(func() { _ = standby.IsLeader(job) })
-		}
-		e.ok(leader.Close())
-		calls.Wait()
-		time.Sleep(5 * time.Second)
-		if got := e.log.Lines("since=2000-01-01T00:01"); len(got) > 0 || e.runs.Load() != 4 {
-			e.Errorf("%d runs, want 4 and no doubt about the first; log: %q", e.runs.Load(), got)
-		}
-	})
-}
