@@ -129,6 +129,15 @@ var electorMutants = []Mutant{
 		Run:     "^TestASlowStandbyRepeatsNoTick$",
 	},
 	{
+		Name:    "a mark on a minority needs no warning",
+		Rule:    "only a mark on a majority shows that a tick has started",
+		File:    "schedule/internal/takeover/report.go",
+		Old:     " && t.marks.stored >= c.due.Wall-t.guard",
+		New:     "",
+		Package: "./schedule/internal/takeover",
+		Run:     "^TestAStandbyWarnsOfATickWhoseMarkItSeesOnlyOnAMinority$",
+	},
+	{
 		Name:    "a new leader doubts the rest of its burst",
 		Rule:    "a leader starts the ticks of a program that is always busy",
 		File:    "schedule/internal/takeover/call.go",
