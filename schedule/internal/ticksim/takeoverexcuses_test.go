@@ -3,6 +3,8 @@ package ticksim
 import (
 	"slices"
 	"time"
+
+	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // This file has all that TestTakeover excuses. Each excuse function returns its reason, or "".
@@ -47,6 +49,9 @@ func (c *takeoverChecker) excuseCost(tick gocronTick) string {
 	if c.wasQueuedOnStandby(tick) {
 		return "it was queued on a standby, behind a call that waited in vain"
 	}
+	if c.wasConfirmedTooLate(tick) {
+		return "the nodes confirmed it just after its leader's lease had ended"
+	}
 	return c.excuseUnseen(tick)
 }
 
@@ -70,6 +75,19 @@ func (c *takeoverChecker) wasQueuedOnStandby(tick gocronTick) bool {
 		return slices.ContainsFunc(c.calls, func(earlier *gocronCall) bool {
 			expired := earlier.err != nil && earlier.answered-earlier.asked >= takeoverLimit
 			return expired && earlier.by == call.by && (call.began-earlier.answered).Abs() < guard/2
+		})
+	})
+}
+
+// wasConfirmedTooLate reports whether the nodes returned to a leader's call for the tick after its
+// lease had ended, but within the allowance for drift. They still have its key then, so they store
+// the mark with which that leader may no longer start the tick.
+func (c *takeoverChecker) wasConfirmedTooLate(tick gocronTick) bool {
+	const drift = redlock.DefaultTTL * 16 / 100
+	return slices.ContainsFunc(c.callsOf[tick], func(call *gocronCall) bool {
+		history := &call.by.history
+		return call.led && slices.ContainsFunc(history.leaves, func(lost time.Duration) bool {
+			return call.asked <= lost && anyWithin(history.returns, lost, lost+drift)
 		})
 	})
 }
