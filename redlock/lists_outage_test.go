@@ -52,7 +52,7 @@ func TestAWrongPodStartsNoQuarantineAfterAnOutage(t *testing.T) {
 func TestAFleetKeepsItsRankThroughAnOutageOfItsNodes(t *testing.T) {
 	t.Parallel()
 	for _, lists := range [][2]string{{"A", "ABC"}, {"ABC", "ADE"}} {
-		for late := range 10 {
+		for late := 0; late < 10; late += long.Size(1, 4) {
 			onVotingNodes(t, func(f *fixture) {
 				fleet := f.pod("fleet", lists[0])
 				time.Sleep(time.Minute + time.Duration(late)*time.Second)

@@ -17,6 +17,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -177,7 +178,7 @@ func TestALoneClientGetsItsFirstLockBesideASilentNode(t *testing.T) {
 
 func TestOfListsThatStartTogetherExactlyOneGrantsLocks(t *testing.T) {
 	t.Parallel()
-	for round := range 60 {
+	for round := range long.Size(60, len(unsafePairs)) {
 		onVotingNodes(t, func(f *fixture) {
 			lists := unsafePairs[round%len(unsafePairs)]
 			var calls atomic.Int64
