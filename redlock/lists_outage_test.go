@@ -3,6 +3,8 @@ package redlock_test
 import (
 	"testing"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 )
 
 // setDown makes the given nodes unreachable for all clients, or reachable again.
