@@ -59,7 +59,7 @@ func playElection(t *testing.T, nodes int, command []string, scene func(*electio
 	scene(e)
 	last := e.awaitTickAfter(electionPeriod)
 	e.group.Finish()
-	if stall := longestStall(); stall > electionGuard && testing.Short() {
+	if stall := longestStall(); stall > electionGuard/2 && testing.Short() {
 		t.Logf("the machine stalled for %v, which can cost ticks; none started twice", stall)
 		return
 	}

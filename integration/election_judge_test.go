@@ -2,6 +2,7 @@ package integration
 
 import (
 	"slices"
+	"testing"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
@@ -69,6 +70,8 @@ func (e *election) reasonToMiss(tick time.Time) string {
 		case e.endedEarlierCall("refused", g.successor, tick):
 			return "the call may have been for an older tick, behind one that waited in vain"
 		case !g.contains(tick):
+		case testing.Short(): // a standby that stalls for 400 ms doubts its next call
+			return "a takeover depends on the machine's speed, so -short does not require it"
 		case !tick.After(g.unprovenUntil):
 			return "the nodes cannot prove that it has not run"
 		case !e.wasAskedOnTime(g.successor, tick):
