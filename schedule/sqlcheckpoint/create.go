@@ -30,7 +30,7 @@ func (s *Store) createStatement(table string) string {
 // after they are opened, as with SET or USE, those tries need a schema in Config.Table.
 func (s *Store) CreateTable(ctx context.Context) error {
 	return s.create(ctx, func(ctx context.Context) error {
-		_, err := s.db.ExecContext(ctx, s.createStatement(*cmp.Or(s.found.Load(), &s.table)))
+		_, err := s.db.ExecContext(ctx, s.createStatement(s.knownTable()))
 		return err
 	})
 }
@@ -70,8 +70,8 @@ func (s *Store) create(ctx context.Context, exec func(context.Context) error) er
 //
 // Suppose that the table is in public, and that its user gets a schema at 10:00. PostgreSQL's IF NOT
 // EXISTS looks only at that first schema of the path. A replica that starts at 10:05 would create a
-// second table there, while the running replicas keep the first. Nor may it use the table in public,
-// which can be another service's.
+// second table there, which lacks the checkpoints. Nor may it use the table in public, which can be
+// another service's.
 func (s *Store) checkHidesNone(ctx context.Context) error {
 	query := dialects[s.dialect].hiddenSchema
 	if query == "" || s.hasOwnSchema() || s.found.Load() != nil {
