@@ -171,8 +171,14 @@ func (p *page) skipError(err error) error {
 	if p.hideErrors {
 		return errSkipUnconfirmed
 	}
-	return fmt.Errorf("%w: %w", errSkipUnconfirmed, err)
+	return fmt.Errorf("%w: %w", errSkipUnconfirmed, onlyHostsError{err})
 }
+
+// An onlyHostsError shows only the scheme and host of the URLs in an error.
+type onlyHostsError struct{ err error }
+
+func (e onlyHostsError) Error() string { return safetext.OnlyHosts(e.err.Error()) }
+func (e onlyHostsError) Unwrap() error { return e.err }
 
 // exactlyOnceEffects replaces the effects on a confirmation page for a job with WithExactlyOnce.
 var exactlyOnceEffects = map[string][]string{
