@@ -30,7 +30,7 @@ func TestARunKeepsItsLockAfterTheClientIsClosed(t *testing.T) {
 			ok(err)
 			locker, err := schedule.NewLocker(client)
 			ok(err)
-			s, err := locker.NewScheduler()
+			s, err := locker.NewScheduler(gocron.WithLocation(time.UTC))
 			ok(err)
 			task := gocron.NewTask(func(context.Context) {
 				defer running.Add(-1)

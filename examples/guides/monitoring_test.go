@@ -4,6 +4,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule"
@@ -17,7 +20,7 @@ func TestTheHandlersOfALockerAnswer(t *testing.T) {
 	t.Parallel()
 	locker, err := schedule.NewLocker(newClient(t, redlocktest.Start(t, 1)))
 	check(t, err)
-	scheduler, err := locker.NewScheduler()
+	scheduler, err := locker.NewScheduler(gocron.WithLocation(time.UTC))
 	check(t, err)
 	scheduler.Start()
 	defer scheduler.Shutdown()

@@ -35,7 +35,7 @@ func withOptionalRedis(
 func startGocron(
 	t *testing.T, client *redlock.Client, task gocron.Task, options ...gocron.SchedulerOption,
 ) gocron.Scheduler {
-	scheduler, err := withOptionalRedis(client, options...)
+	scheduler, err := withOptionalRedis(client, append(options, gocron.WithLocation(time.UTC))...)
 	check(t, err)
 	_, err = scheduler.NewJob(gocron.DurationJob(time.Minute), task, gocron.WithName("report"))
 	check(t, err)

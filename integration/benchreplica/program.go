@@ -47,7 +47,8 @@ func onNewScheduler(options ...gocron.JobOption) startFunc {
 		if err != nil {
 			return nil, err
 		}
-		scheduler, err := locker.NewScheduler(gocron.WithGlobalJobOptions(options...))
+		scheduler, err := locker.NewScheduler(gocron.WithLocation(time.UTC),
+			gocron.WithGlobalJobOptions(options...))
 		if err != nil {
 			return nil, err
 		}

@@ -3,6 +3,8 @@
 package move
 
 import (
+	"time"
+
 	redislock "github.com/go-co-op/gocron-redis-lock/v2"
 	"github.com/go-co-op/gocron/v2"
 	"github.com/redis/go-redis/v9"
@@ -24,5 +26,5 @@ func after(client *redlock.Client) (gocron.Scheduler, error) {
 	if err != nil {
 		return nil, err
 	}
-	return locker.NewScheduler()
+	return locker.NewScheduler(gocron.WithLocation(time.UTC))
 }

@@ -17,7 +17,7 @@ import (
 func (f *fixture) gocronReplica(run runFunc) gocron.Scheduler {
 	locker, err := schedule.NewLocker(f.client(), schedule.WithLockerObserver(f.telemetry.Ticks()))
 	f.must(err)
-	s, err := locker.NewScheduler()
+	s, err := locker.NewScheduler(gocron.WithLocation(time.UTC))
 	f.must(err)
 	task := gocron.NewTask(func(ctx context.Context) error {
 		tick, _ := schedule.TickFromContext(ctx)

@@ -85,7 +85,7 @@ func (f *fixture) locker(client *redlock.Client) *schedule.Locker {
 
 // gocron starts a scheduler of the Locker, with one job.
 func (f *fixture) gocron(l *schedule.Locker, job string) gocron.Scheduler {
-	s, err := l.NewScheduler()
+	s, err := l.NewScheduler(gocron.WithLocation(time.UTC))
 	f.must(err)
 	_, err = s.NewJob(gocron.CronJob("* * * * *", false), gocron.NewTask(func() {}),
 		gocron.WithName(job))

@@ -21,7 +21,7 @@ func (j Job) firstOwedTime(now time.Time) time.Time {
 	if !j.hasFixedTimes() || start.IsZero() {
 		return start
 	}
-	sp := j.Spec(now)
+	sp := j.Spec()
 	if slices.EqualFunc(sp.NextTimes(now, 1), sp.NextTimes(start.Add(-1), 1), time.Time.Equal) {
 		return time.Time{}
 	}
@@ -40,7 +40,7 @@ func (j Job) hasFixedTimes() bool {
 func (j Job) withoutExtraStart(times []time.Time) []time.Time {
 	first := times[0]
 	beginsAtStart := len(times) > 1 && first.Equal(j.policy.Start)
-	if beginsAtStart && j.hasFixedTimes() && !j.Spec(first).Has(first) {
+	if beginsAtStart && j.hasFixedTimes() && !j.Spec().Has(first) {
 		return times[1:]
 	}
 	return times

@@ -52,31 +52,6 @@ func (s timeList) after(last time.Time) time.Time {
 	return s[i]
 }
 
-// A cronAdapter presents a calendar as a gocron.Cron, in the scheduler's location.
-type cronAdapter struct {
-	calendar calendar
-	location *time.Location
-}
-
-// IsValid implements gocron.Cron. It always succeeds, because New has validated the schedule.
-func (cronAdapter) IsValid(string, *time.Location, time.Time) error { return nil }
-
-// Next implements gocron.Cron. If two consecutive times read the same on the wall clock, gocron
-// treats the second as a duplicate and drops it. Both must be ticks, so Next moves the second time
-// into an artificial zone where it reads differently.
-func (c cronAdapter) Next(last time.Time) time.Time {
-	next := c.calendar.after(last.In(c.location)).In(c.location)
-	if sameWallClock(last, next) {
-		_, offset := next.Zone()
-		next = next.In(time.FixedZone("", offset+1))
-	}
-	return next
-}
-
-func sameWallClock(a, b time.Time) bool {
-	return wallClock(a).Unix() == wallClock(b).Unix()
-}
-
 // LastOnGrid returns the last multiple of the interval since the epoch that is not after t.
 func LastOnGrid(t time.Time, interval time.Duration) time.Time {
 	nanos := t.UnixNano()

@@ -21,8 +21,6 @@ type cronCalendar struct {
 	zone     *time.Location // the crontab's zone
 	runAfter bool           // a skipped time has a tick
 	from     time.Time      // the earliest time
-
-	gocronZone *time.Location // set by likeGocron
 }
 
 func newCronCalendar(wall *pattern, zone *time.Location, bounds Bounds) cronCalendar {
@@ -30,15 +28,6 @@ func newCronCalendar(wall *pattern, zone *time.Location, bounds Bounds) cronCale
 	byDefault := bounds.DSTPolicy == gocron.DaylightSavingsTimeDefault && !wall.isHourly()
 	return cronCalendar{wall: wall, zone: zone, from: bounds.earliest(),
 		runAfter: byPolicy || byDefault}
-}
-
-// likeGocron returns the calendar that a user's gocron scheduler in the given location follows by
-// default. That has no tick for a skipped time. It drops a repeated time also of an hourly crontab,
-// but only if the location repeats the hour too.
-func (c cronCalendar) likeGocron(location *time.Location) cronCalendar {
-	c.runAfter = false
-	c.gocronZone = location
-	return c
 }
 
 // after searches the periods of constant UTC offset in order.
@@ -87,9 +76,6 @@ func (c cronCalendar) isRepeat(at, change time.Time, previousOffset, offset time
 	// and at must be the first match after it.
 	isOnlyTime := twin.Before(change) &&
 		!c.match(twin, previousOffset).Before(change) && c.match(change.Add(-1), offset).Equal(at)
-	if c.gocronZone != nil {
-		return isOnlyTime && sameWallClock(twin.In(c.gocronZone), at.In(c.gocronZone))
-	}
 	return isOnlyTime && !c.wall.isHourly()
 }
 

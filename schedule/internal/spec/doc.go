@@ -11,9 +11,10 @@
 //   - A crontab, and a daily, weekly or monthly job, follow fixed rules for daylight saving time.
 //   - A one-time job has a list of times.
 //
-// gocron follows the calendar through [Spec.GocronJob]. The scan for missed ticks reads the same
-// calendar through [Spec.PastTimes]. [Spec.Description] is the text by which the nodes recognize a
-// schedule. The package reads no clock and sends nothing to the nodes.
+// A Scheduler's gocron follows the calendar through [Spec.GocronJob], and a user's gocron through
+// [Spec.AdaptJob]. The scan for missed ticks reads the same calendar through [Spec.PastTimes].
+// [Spec.Description] is the text by which the nodes recognize a schedule. The package reads no clock
+// and sends nothing to the nodes.
 //
 // Of the scheduler's packages, this one may import gocronx, ticktime and validate.
 package spec

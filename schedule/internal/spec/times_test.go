@@ -35,13 +35,8 @@ func TestNextTimesMatchWhatGocronLists(t *testing.T) {
 					listed, _ := list(40)
 					want = gocronx.Split(listed, now).All
 				})
-				repeated := time.Date(2026, 11, 1, 6, 30, 0, 0, time.UTC)
-				for i, s := range []Spec{s, {Schedule: s.Schedule, Location: zone, Bounds: bounds}} {
-					n := 40
-					if i == 1 && zone == newYork && slices.ContainsFunc(want, repeated.Equal) {
-						want, n = slices.DeleteFunc(want, repeated.Equal), n-1 // a user's gocron drops it
-					}
-					got := gocronx.Split(s.NextTimes(now, n), now).All
+				for _, s := range []Spec{s, {Schedule: s.Schedule, Location: zone, Bounds: bounds}} {
+					got := gocronx.Split(s.NextTimes(now, 40), now).All
 					if len(want) == 0 || !slices.EqualFunc(got, want, time.Time.Equal) {
 						t.Errorf("%v in %v with %+v: got %v, want %v", schedule, zone, bounds, got, want)
 					}

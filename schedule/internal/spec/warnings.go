@@ -29,7 +29,7 @@ func (s Spec) GocronWarnings(when gocron.JobDefinition, now time.Time) []string 
 		return nil
 	}
 	parsed := Spec{Location: cmp.Or(s.CronZone, s.Location), Bounds: s.Bounds}
-	_ = parsed.setCrontab(tab, now) // only its warnings matter, because gocron computes the times
+	_ = parsed.setCrontab(tab, now) // only its warnings matter
 	return slices.Concat(tab.typos(text, seconds), tab.warnings(p, adviceWithoutRules),
 		parsed.Warnings)
 }

@@ -74,7 +74,7 @@ func TestShutdownNamesAOneTimeJobWhoseClaimItCancels(t *testing.T) {
 func TestShutdownNamesNoOneTimeJobThatIsDoneOrComesBack(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		p := f.program("a")
-		s, err := p.Locker.NewScheduler()
+		s, err := p.Locker.NewScheduler(gocron.WithLocation(time.UTC))
 		f.Must(err)
 		add := func(name string, at time.Duration, opts ...gocron.JobOption) gocron.Job {
 			job, err := s.NewJob(f.oneTimeAt(at), emptyTask(), append(opts, gocron.WithName(name))...)

@@ -155,11 +155,14 @@ func TestAnUnfiredTickObeysAPause(t *testing.T) {
 
 func TestAnUnfiredTickMustBeOneThatGocronWouldHaveFired(t *testing.T) {
 	t.Parallel()
-	for name, option := range map[string]func(*fleet) gocron.JobOption{
-		"a later start time": func(f *fleet) gocron.JobOption { return f.startAt(10 * time.Minute) },
-		"a daylight saving policy": func(*fleet) gocron.JobOption {
+	for name, c := range map[string]struct {
+		option func(*fleet) gocron.JobOption
+		want   []time.Duration
+	}{
+		"a later start time": {func(f *fleet) gocron.JobOption { return f.startAt(10 * time.Minute) }, nil},
+		"a daylight saving policy": {func(*fleet) gocron.JobOption {
 			return gocron.WithDaylightSavingsTimePolicy(gocron.DaylightSavingsTimeSkip)
-		},
+		}, []time.Duration{5*time.Minute + 6*time.Second}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withFleet(t, func(f *fleet) {
@@ -168,9 +171,9 @@ func TestAnUnfiredTickMustBeOneThatGocronWouldHaveFired(t *testing.T) {
 				f.UntilMinute(4)
 				a.Stop()
 				f.UntilMinute(5.1)
-				f.program("b").add(everyFiveMinutes(), 0, option(f))
+				f.program("b").add(everyFiveMinutes(), 0, c.option(f))
 				f.UntilMinute(7)
-				f.WantRunsAfter(0)
+				f.WantRunsAfter(0, c.want...)
 			})
 		})
 	}

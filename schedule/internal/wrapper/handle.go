@@ -71,6 +71,9 @@ func (h *lockedHandle) LastRunCompletedAt() (time.Time, error) {
 	return h.timeOr(h.Job.LastRunCompletedAt, ended)
 }
 
+// Schedule implements gocron.Job. gocron can have another definition than the user's.
+func (h *lockedHandle) Schedule() gocron.JobSchedule { return h.job.Schedule }
+
 // NextRun implements gocron.Job.
 func (h *lockedHandle) NextRun() (time.Time, error) {
 	next, err := h.timeOr(h.Job.NextRun, time.Time{})
@@ -98,12 +101,14 @@ func (h *lockedHandle) timeOr(ask func() (time.Time, error), finished time.Time)
 	return t, err
 }
 
-// inLocation converts a time of an aligned job from UTC to the scheduler's location.
+// inLocation hides the zones that only serve gocron: UTC for an aligned job, and an artificial one
+// for the hour that autumn repeats.
 func (h *lockedHandle) inLocation(t time.Time) time.Time {
-	if t.IsZero() || !h.current().aligned {
+	j := h.current()
+	if t.IsZero() || j.Local || j.isOneTime() {
 		return t
 	}
-	return t.In(h.job.scheduler.traits.Location)
+	return t.In(j.shownZone(j.scheduler.traits))
 }
 
 // A runSpan holds the times of a job's latest run on this replica.

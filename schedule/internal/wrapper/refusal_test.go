@@ -18,6 +18,7 @@ func TestNewJobAndUpdateRefuseAMisreadOrHugeInput(t *testing.T) {
 			"0 0 9 ? * 2":    "MON-FRI",
 			"0 9, 18 * * *":  "9,18",
 			"*/90 * * * *":   "@every 90m",
+			"0 9 8-14 * TUE": "let the task check the other",
 			"@every 0s":      "a longer interval",
 			"@every 50ms":    "a longer interval",
 			"@every 500ms":   "gocron.DurationJob",
@@ -65,7 +66,7 @@ func TestAfterStartAOneTimeJobThatAnotherCouldBeMistakenForNeedsAName(t *testing
 
 func TestOtherOneTimeJobsNeedNoName(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		s, err := f.program("a").Locker.NewScheduler()
+		s, err := f.program("a").Locker.NewScheduler(gocron.WithLocation(time.UTC))
 		f.Must(err)
 		add := func(when gocron.JobDefinition, task gocron.Task, opts ...gocron.JobOption) {
 			f.Helper()

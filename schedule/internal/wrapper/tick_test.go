@@ -123,21 +123,18 @@ func TestLikelyMistakesGetOneWarningEach(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		p := f.program("a")
 		f.Nodes.StepClock(p.Client, 40*time.Second)
-		task := emptyTask()
 		for range 3 {
 			s, err := p.Locker.NewScheduler(gocron.WithLocation(time.UTC))
 			f.Must(err)
 			defer s.Shutdown()
-			_, err = s.NewJob(lockertest.EveryHour(), task)
+			_, err = s.NewJob(lockertest.EveryHour(), emptyTask(), gocron.WithName("job"))
 			f.Must(err)
 			s.Start()
 		}
 		f.UntilMinute(3)
 		p.wantWarning("clock differs")
-		for _, text := range []string{"change with each build", "two schedulers"} {
-			if got := p.log.Lines(text); len(got) != 1 {
-				f.Errorf("got %q, want one line with %q", got, text)
-			}
+		if got := p.log.Lines("two schedulers"); len(got) != 1 {
+			f.Errorf("got %q, want one line about two schedulers", got)
 		}
 	})
 }

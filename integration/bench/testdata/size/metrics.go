@@ -2,6 +2,7 @@ package main
 
 import (
 	"net/http"
+	"time"
 
 	"github.com/go-co-op/gocron/v2"
 	"github.com/redis/go-redis/v9"
@@ -15,5 +16,5 @@ func newScheduler(client *redis.Client) gocron.Scheduler {
 	locks := must(redlock.New(redlock.Config{Redis: []redis.UniversalClient{client}}))
 	locker := must(schedule.NewLocker(locks))
 	http.Handle("/metrics", status.ForLocker(locker).Metrics())
-	return must(locker.NewScheduler())
+	return must(locker.NewScheduler(gocron.WithLocation(time.UTC)))
 }

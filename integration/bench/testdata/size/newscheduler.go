@@ -1,6 +1,8 @@
 package main
 
 import (
+	"time"
+
 	"github.com/go-co-op/gocron/v2"
 	"github.com/redis/go-redis/v9"
 
@@ -11,5 +13,5 @@ import (
 func newScheduler(client *redis.Client) gocron.Scheduler {
 	locks := must(redlock.New(redlock.Config{Redis: []redis.UniversalClient{client}}))
 	locker := must(schedule.NewLocker(locks))
-	return must(locker.NewScheduler())
+	return must(locker.NewScheduler(gocron.WithLocation(time.UTC)))
 }
