@@ -192,6 +192,15 @@ var electorMutants = []Mutant{
 		Run:     "^TestAStandbyWarnsOfAllTicksThatAnotherLeaderHasNotTakenOver$",
 	},
 	{
+		Name:    "a busy standby doubts its whole backlog",
+		Rule:    "a busy standby doubts only the ticks since the newest mark",
+		File:    "schedule/internal/takeover/report.go",
+		Old:     "r.Since = since",
+		New:     "",
+		Package: "./schedule/internal/elector",
+		Run:     "^TestABusyStandbyDoubtsOnlyTheTicksSinceTheLastJob$",
+	},
+	{
 		Name:    "a pause ends a long backlog",
 		Rule:    "a backlog may pause for as long as gocron is behind",
 		File:    "schedule/internal/takeover/call.go",

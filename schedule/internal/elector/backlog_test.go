@@ -98,6 +98,56 @@ func TestANewLeaderStartsTheJobsOfABusyProgram(t *testing.T) {
 	}
 }
 
+// askAlways asks for each of 140 jobs once a second, from 1:00 until the given time.
+func (e *election) askAlways(c contender, until time.Duration) {
+	for i := range time.Duration(140) {
+		job, cancel := context.WithCancel(e.Context())
+		e.Cleanup(cancel)
+		go func() {
+			for at := time.Minute + i*7*time.Millisecond; at < until; at += time.Second {
+				e.sleepUntil(at)
+				_ = c.IsLeader(job)
+			}
+		}()
+	}
+}
+
+// The leader starts a job in each second from 1:00 to 1:10. The standby is asked until 1:13.
+func TestABusyStandbyDoubtsOnlyTheTicksSinceTheLastJob(t *testing.T) {
+	t.Parallel()
+	const warning = `tick may not have run" name=cron since=2000-01-01T00:01:09.5`
+	play := func(e *election) (leader, standby contender) {
+		leader, standby = e.joinWithoutGocron(), e.joinWithoutGocron()
+		e.askAlways(standby, 73*time.Second)
+		for at := time.Minute; at <= 70*time.Second; at += time.Second {
+			e.sleepUntil(at)
+			e.askFor(leader, 1, 0)()
+		}
+		e.sleepUntil(73 * time.Second)
+		return leader, standby
+	}
+	inElection(t, "as the next leader", func(e *election) {
+		leader, _ := play(e)
+		e.ok(leader.Close())
+		time.Sleep(time.Second)
+		e.want(0, warning)
+	})
+	inElection(t, "when it stops", func(e *election) {
+		_, standby := play(e)
+		e.ok(standby.Close())
+		e.want(0, warning)
+	})
+	inElection(t, "none when it stops beside a new leader that works", func(e *election) {
+		leader, standby := play(e)
+		e.cut(standby) // so that it does not win
+		e.ok(leader.Close())
+		e.askFor(e.joinWithoutGocron(), 1, 0)()
+		e.heal()
+		e.ok(standby.Close())
+		e.want(0, "")
+	})
+}
+
 // wantDoubts checks the number of runs, and that at most one replica has warned.
 func (e *election) wantDoubts(runs int32) {
 	e.Helper()
