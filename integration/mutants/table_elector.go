@@ -201,6 +201,15 @@ var electorMutants = []Mutant{
 		Run:     "^TestABusyStandbyDoubtsOnlyTheTicksSinceTheLastJob$",
 	},
 	{
+		Name:    "silent nodes look like a change of leader",
+		Rule:    "a leader that keeps its lease through a silence is the same leader",
+		File:    "schedule/internal/takeover/report.go",
+		Old:     "if t.leader == \"\" {",
+		New:     "if t.leader == \"\" {\n\t\tt.lastLeader = \"\"",
+		Package: "./schedule/internal/elector",
+		Run:     "^TestAStandbyDoubtsNoTickOfALeaderThatHasKeptItsLease$",
+	},
+	{
 		Name:    "a pause ends a long backlog",
 		Rule:    "a backlog may pause for as long as gocron is behind",
 		File:    "schedule/internal/takeover/call.go",
