@@ -294,7 +294,7 @@ var electorMutants = []Mutant{
 		Name:    "a standby stops its wait in silence",
 		Rule:    "a standby that stops warns of the tick for which it waits",
 		File:    "schedule/internal/takeover/report.go",
-		Old:     "v == Canceled && late && t.hadOneLeader(c) && t.isCommon(c):",
+		Old:     "stoppedWaiting && t.hadOneLeader(c) && t.isCommon(c):",
 		New:     "false:",
 		Package: "./schedule/internal/elector",
 		Run:     "^TestAStandbyThatStopsNamesTheTickThatOnlyItHas$",
