@@ -87,7 +87,8 @@ func (c *takeoverChecker) wasConfirmedTooLate(tick gocronTick) bool {
 	return slices.ContainsFunc(c.callsOf[tick], func(call *gocronCall) bool {
 		history := &call.by.history
 		return call.led && slices.ContainsFunc(history.leaves, func(lost time.Duration) bool {
-			return call.asked <= lost && anyWithin(history.returns, lost, lost+drift)
+			duringCall := call.asked <= lost && lost <= call.answered
+			return duringCall && anyWithin(history.returns, lost, lost+drift)
 		})
 	})
 }
