@@ -70,7 +70,7 @@ func (e *election) reasonToMiss(tick time.Time) string {
 		case e.endedEarlierCall("refused", g.successor, tick):
 			return "the call may have been for an older tick, behind one that waited in vain"
 		case !g.contains(tick):
-		case testing.Short(): // a standby that stalls for 400 ms doubts its next call
+		case testing.Short(): // a job's first call waits only if gocron is under 10 ms late
 			return "a takeover depends on the machine's speed, so -short does not require it"
 		case !tick.After(g.unprovenUntil):
 			return "the nodes cannot prove that it has not run"
