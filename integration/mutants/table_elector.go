@@ -201,6 +201,15 @@ var electorMutants = []Mutant{
 		Run:     "^TestABusyStandbyDoubtsOnlyTheTicksSinceTheLastJob$",
 	},
 	{
+		Name:    "a new leader's mark hides unstarted ticks",
+		Rule:    "a later mark shortens only the doubts of one backlog",
+		File:    "schedule/internal/takeover/report.go",
+		Old:     " && t.behindSince <= r.Since",
+		New:     "",
+		Package: "./schedule/internal/elector",
+		Run:     "^TestAStandbyWarnsOfAllTicksThatAnotherLeaderHasNotTakenOver$",
+	},
+	{
 		Name:    "silent nodes look like a change of leader",
 		Rule:    "a leader that keeps its lease through a silence is the same leader",
 		File:    "schedule/internal/takeover/report.go",
