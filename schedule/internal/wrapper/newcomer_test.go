@@ -9,13 +9,14 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/missing"
 	"github.com/quorumlock/quorumlock/schedule/internal/lockertest"
 )
 
 // onMachinesIn runs a test in one process for each zone, because a process reads TZ only once.
 func onMachinesIn(t *testing.T, zones []string, test func(f *fleet, zone string)) {
 	if runtime.GOOS == "windows" {
-		t.Skip("Windows ignores TZ")
+		missing.Skip(t, "Windows ignores TZ")
 	}
 	if os.Getenv("QUORUMLOCK_IN_ZONE") != "" {
 		withFleet(t, func(f *fleet) { test(f, os.Getenv("TZ")) })
