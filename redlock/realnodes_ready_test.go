@@ -48,6 +48,19 @@ func TestRealReadyRefusesAWrongAddressOfAGroup(t *testing.T) {
 	}
 }
 
+// Such a user gets a free lock, but can neither keep it nor learn that a lock is held.
+func TestRealReadyRefusesAUserWhoseLocksCannotBeRenewed(t *testing.T) {
+	t.Parallel()
+	f := onRealNodes(t, 1, redisproc.WithACL(strings.Replace(documentedRule(t), " +pttl", "", 1)))
+	cfg := redlock.Config{Addrs: f.asUser()}
+	l := f.mustLock(f.admitted(cfg), "report")
+	if err := l.Extend(f.Context()); !strings.Contains(fmt.Sprint(err), "lacks permissions") {
+		t.Errorf("Extend: got %v, want a lack of permissions", err)
+	}
+	f.wantRefusal(f.open(cfg), "report", redlock.ErrNoQuorum)
+	f.wantReadyToRefuse(cfg, "ACL LOG")
+}
+
 func TestRealTLSConfigServesANodeAndItsSentinel(t *testing.T) {
 	t.Parallel()
 	withTLS := redisproc.WithTLS("127.0.0.1")
