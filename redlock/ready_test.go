@@ -172,6 +172,27 @@ func TestReadyWithAMinorityLetsNoLockSkipTheLists(t *testing.T) {
 	})
 }
 
+// The new client reaches only D, and then only E. A, which has the earlier list, returns last.
+func TestReadyWithVotesFromDifferentTimesLetsNoLockSkipTheLists(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		f.pod("old", "ABC")
+		time.Sleep(time.Minute)
+		delayReplies(time.Millisecond, f.nodes...) // so that none answers before it is down
+		later := f.pod("new", "ADE")
+		a, d, e := later.links['A'].Faults(), later.links['D'].Faults(), later.links['E'].Faults()
+		a.Down(true)
+		e.Down(true)
+		time.AfterFunc(time.Second, func() { d.Down(true) })
+		time.AfterFunc(2*time.Second, func() { e.Down(false) })
+		time.AfterFunc(5*time.Second, func() { a.Down(false) })
+		if err := later.Ready(f.withTimeout(10 * time.Second)); err == nil {
+			f.Error("Ready has succeeded beside an earlier list")
+		}
+		f.wantRefusal(later)
+	})
+}
+
 func TestReadyEndsWithItsContextOrTheClient(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 1, func(f *fixture) {
