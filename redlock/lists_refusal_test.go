@@ -471,6 +471,26 @@ func TestAClientThatStartsInAnOutageChecksBeforeItsFirstLock(t *testing.T) {
 	})
 }
 
+// The first read of the new client's check is lost, and the second shows the earlier list.
+func TestACheckWhoseFirstReadIsLostLetsNoLockPass(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		f.pod("fleet", "ABC")
+		time.Sleep(time.Minute)
+		for _, n := range f.nodes {
+			n.Faults().LoseRequests(func() bool { return true })
+		}
+		later := f.pod("later", "ADE")
+		time.Sleep(time.Second)
+		for _, n := range f.nodes {
+			n.Faults().Clear()
+		}
+		time.Sleep(redlock.DefaultTTL/4 - time.Second + time.Millisecond)
+		f.wantRefusal(later)
+		time.Sleep(time.Minute) // the lost requests time out
+	})
+}
+
 // The nodes lose a new client's first requests. Its first TryLock then has the votes, and waits for
 // the check of the lists.
 func TestCloseEndsAWaitForTheLists(t *testing.T) {

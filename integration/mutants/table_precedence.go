@@ -39,6 +39,15 @@ var precedenceMutants = []Mutant{
 		Run:     "^TestALoneClientGetsItsFirstLockBesideASilentNode$",
 	},
 	{
+		Name:    "later list: a second read alone lets locks pass",
+		Rule:    "a check that has compared no lists has no result",
+		File:    "internal/nodelist/check.go",
+		Old:     "w.setStanding(first, s)",
+		New:     "w.setStanding(r, s)",
+		Package: "./redlock",
+		Run:     "^TestACheckWhoseFirstReadIsLostLetsNoLockPass$",
+	},
+	{
 		Name:    "later list: a claim is not confirmed",
 		Rule:    "of two lists that start together, one waits",
 		File:    "internal/nodelist/check.go",
