@@ -193,6 +193,20 @@ func TestReadyWithVotesFromDifferentTimesLetsNoLockSkipTheLists(t *testing.T) {
 	})
 }
 
+// The first check of the lists must succeed there too.
+func TestReadyChecksTheListsOnDistantNodes(t *testing.T) {
+	t.Parallel()
+	for _, percent := range []time.Duration{40, 60, 95} {
+		onVotingNodes(t, func(f *fixture) {
+			short := func(cfg *redlock.Config) { cfg.NodeTimeout = shortTimeout }
+			delayReplies(shortTimeout*percent/100, f.nodes...)
+			f.wantReady(&user{Client: f.pod("first", "ABC", short).Client}, 0, 5*time.Second)
+			time.Sleep(time.Minute)
+			f.wantNotReady(f.pod("later", "ADE", short).Client, 5*time.Second, "another list")
+		})
+	}
+}
+
 func TestReadyEndsWithItsContextOrTheClient(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 1, func(f *fixture) {

@@ -112,6 +112,15 @@ var accessMutants = []Mutant{
 		Run:     "^TestReadySucceedsAtAnyDistanceAtWhichALockDoes$",
 	},
 	{
+		Name:    "access: each first read of the lists begins with INFO",
+		Rule:    "a client checks the lists at any distance at which a lock works",
+		File:    "internal/member/aside.go",
+		Old:     "if m.isRealServer.Load() {",
+		New:     "if false {",
+		Package: "./redlock",
+		Run:     "^TestReadyChecksTheListsOnDistantNodes$",
+	},
+	{
 		Name:    "access: Ready takes a lock",
 		Rule:    "the acquire with which Ready loads the script writes nothing",
 		File:    "internal/member/ready.go",

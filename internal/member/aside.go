@@ -23,27 +23,33 @@ type AsideAnswer struct {
 // failure opens no circuit breaker and starts no backoff. A node that is known to fail is not
 // asked. ExecAside blocks as Survey does.
 func (g *Group) ExecAside(ctx context.Context, commands []*redisnode.Command) []AsideAnswer {
-	return g.ExecEarly(ctx, commands, g.All(), func(int, AsideAnswer) {})
+	return g.askAside(ctx, func(ctx context.Context, m *member) AsideAnswer {
+		return m.execAside(ctx, commands[m.index])
+	})
 }
 
 // ExecEarly is ExecAside for a client whose handshakes may still be running. It calls each with the
 // answers as they arrive, concurrently and maybe after it has returned.
-//
-// A node outside known may be a test server, which must get no keys that the test has not asked
-// for. Such a node first gets INFO. A test server answers with its error to that.
 func (g *Group) ExecEarly(
-	ctx context.Context, commands []*redisnode.Command, known vote.Set, each func(int, AsideAnswer),
+	ctx context.Context, commands []*redisnode.Command, each func(int, AsideAnswer),
+) []AsideAnswer {
+	return g.askAside(ctx, func(ctx context.Context, m *member) AsideAnswer {
+		answer := m.refuseTestServer(ctx)
+		if answer.Err == nil {
+			answer = m.execAside(ctx, commands[m.index])
+		}
+		each(m.index, answer)
+		return answer
+	})
+}
+
+// askAside calls ask as askEach does, and gives each node without an answer its error.
+func (g *Group) askAside(
+	ctx context.Context, ask func(context.Context, *member) AsideAnswer,
 ) []AsideAnswer {
 	answers, answered := askEach(ctx, g, g.All(),
 		func(m *member, ctx context.Context) (AsideAnswer, bool) {
-			var answer AsideAnswer
-			if !known.Has(m.index) {
-				answer = m.refuseTestServer(ctx)
-			}
-			if answer.Err == nil {
-				answer = m.execAside(ctx, commands[m.index])
-			}
-			each(m.index, answer)
+			answer := ask(ctx, m)
 			return answer, answer.Err == nil
 		})
 	for i, m := range g.members {
@@ -67,8 +73,15 @@ func (m *member) execAside(ctx context.Context, command *redisnode.Command) Asid
 	return AsideAnswer{Reply: batch.Calls[0].Reply, Err: batch.Calls[0].Err, At: time.Now()}
 }
 
-// refuseTestServer returns an answer with an error if the node is a test server, or fails.
+// refuseTestServer returns an answer with an error if the node is a test server, or fails. A test
+// server must get no keys that the test has not asked for.
+//
+// It asks a real server only once. If a round trip takes 300 ms and NodeTimeout is 500 ms, no call
+// has time for both this INFO and its own command.
 func (m *member) refuseTestServer(ctx context.Context) AsideAnswer {
+	if m.isRealServer.Load() {
+		return AsideAnswer{}
+	}
 	batch := redisnode.Batch{WantReplication: true}
 	if err := m.sendAside(ctx, &batch); err != nil {
 		return AsideAnswer{Err: err}
@@ -76,6 +89,7 @@ func (m *member) refuseTestServer(ctx context.Context) AsideAnswer {
 	if err := batch.ReplicationErr; err != nil && redisnode.IsTestServerReply(err) {
 		return AsideAnswer{Err: err, At: time.Now()}
 	}
+	m.isRealServer.Store(true)
 	return AsideAnswer{}
 }
 
