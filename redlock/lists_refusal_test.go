@@ -471,6 +471,31 @@ func TestAClientThatStartsInAnOutageChecksBeforeItsFirstLock(t *testing.T) {
 	})
 }
 
+// The circuit breaker of E closes before that of A, which is farther away and has the earlier list.
+func TestTheFirstLockWaitsForASharedNodeThatReturnsWithAnother(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		f.pod("fleet", "ABC")
+		time.Sleep(time.Minute)
+		delayReplies(time.Millisecond, f.letter('E')) // so that it does not answer before it is down
+		delayReplies(40*time.Millisecond, f.letter('A'))
+		later := f.pod("later", "ADE")
+		a, e := later.links['A'].Faults(), later.links['E'].Faults()
+		a.Down(true)
+		e.Down(true)
+		time.Sleep(3 * time.Second)
+		a.Down(false)
+		e.Down(false)
+		for range 100 {
+			if f.tryFree(later) == nil {
+				f.Fatal("the later list has granted a lock")
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+		f.wantRefusal(later)
+	})
+}
+
 // The first read of the new client's check is lost, and the second shows the earlier list.
 func TestACheckWhoseFirstReadIsLostLetsNoLockPass(t *testing.T) {
 	t.Parallel()

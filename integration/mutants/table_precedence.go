@@ -48,6 +48,15 @@ var precedenceMutants = []Mutant{
 		Run:     "^TestACheckWhoseFirstReadIsLostLetsNoLockPass$",
 	},
 	{
+		Name:    "later list: a node that has just returned is not asked",
+		Rule:    "the only shared node may be the last whose circuit breaker closes",
+		File:    "internal/member/aside.go",
+		Old:     "g.Len()-len(failures) >= g.Quorum()",
+		New:     "false",
+		Package: "./redlock",
+		Run:     "^TestTheFirstLockWaitsForASharedNodeThatReturnsWithAnother$",
+	},
+	{
 		Name:    "later list: a claim is not confirmed",
 		Rule:    "of two lists that start together, one waits",
 		File:    "internal/nodelist/check.go",

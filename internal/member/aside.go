@@ -23,17 +23,25 @@ type AsideAnswer struct {
 // failure opens no circuit breaker and starts no backoff. A node that is known to fail is not
 // asked. ExecAside blocks as Survey does.
 func (g *Group) ExecAside(ctx context.Context, commands []*redisnode.Command) []AsideAnswer {
-	return g.askAside(ctx, func(ctx context.Context, m *member) AsideAnswer {
+	return g.askAside(ctx, g.failures(), func(ctx context.Context, m *member) AsideAnswer {
 		return m.execAside(ctx, commands[m.index])
 	})
 }
 
 // ExecEarly is ExecAside for a client whose handshakes may still be running. It calls each with the
 // answers as they arrive, concurrently and maybe after it has returned.
+//
+// If the nodes that work are a majority, it also asks those that are known to fail. Suppose that A
+// and E return at 03:00:00, and that A is farther away. E's circuit breaker closes first, so D and
+// E would let a lock pass, although A answers and has an earlier list.
 func (g *Group) ExecEarly(
 	ctx context.Context, commands []*redisnode.Command, each func(int, AsideAnswer),
 ) []AsideAnswer {
-	return g.askAside(ctx, func(ctx context.Context, m *member) AsideAnswer {
+	failures := g.failures()
+	if g.Len()-len(failures) >= g.Quorum() {
+		failures = nil
+	}
+	return g.askAside(ctx, failures, func(ctx context.Context, m *member) AsideAnswer {
 		answer := m.refuseTestServer(ctx)
 		if answer.Err == nil {
 			answer = m.execAside(ctx, commands[m.index])
@@ -43,13 +51,30 @@ func (g *Group) ExecEarly(
 	})
 }
 
-// askAside calls ask as askEach does, and gives each node without an answer its error.
+// failures returns the errors of the nodes that are known to fail or are joining, by node.
+func (g *Group) failures() map[int]error {
+	failures := make(map[int]error)
+	for i, m := range g.members {
+		m.mu.Lock()
+		if err := m.breaker.err(); err != nil {
+			failures[i] = err
+		}
+		m.mu.Unlock()
+	}
+	return failures
+}
+
+// askAside calls ask as askEach does, except for the nodes in failures. It gives each node without
+// an answer its error.
 func (g *Group) askAside(
-	ctx context.Context, ask func(context.Context, *member) AsideAnswer,
+	ctx context.Context, failures map[int]error, ask func(context.Context, *member) AsideAnswer,
 ) []AsideAnswer {
 	answers, answered := askEach(ctx, g, g.All(),
 		func(m *member, ctx context.Context) (AsideAnswer, bool) {
-			answer := ask(ctx, m)
+			answer := AsideAnswer{Err: failures[m.index]}
+			if answer.Err == nil {
+				answer = ask(ctx, m)
+			}
 			return answer, answer.Err == nil
 		})
 	for i, m := range g.members {
@@ -93,14 +118,8 @@ func (m *member) refuseTestServer(ctx context.Context) AsideAnswer {
 	return AsideAnswer{}
 }
 
-// sendAside executes a batch, unless the node is known to fail.
+// sendAside executes a batch, whatever the circuit breaker says.
 func (m *member) sendAside(ctx context.Context, batch *redisnode.Batch) error {
-	m.mu.Lock()
-	err := m.breaker.err()
-	m.mu.Unlock()
-	if err != nil {
-		return err
-	}
 	for first := true; ; first = false {
 		try := *batch // after an error, the node's client may still be using it
 		try.Calls = slices.Clone(batch.Calls)
