@@ -39,7 +39,7 @@ func onVotingNodes(t *testing.T, test func(f *fixture)) {
 }
 
 // pod returns a client as on real servers. A lower-case node is joining. All pods have the same
-// addresses, except those whose names begin with "alias".
+// addresses, except those whose names begin with "alias". Those with "db" add a database number.
 func (f *fixture) pod(name, list string, change ...func(*redlock.Config)) *listUser {
 	f.Helper()
 	u, host := &listUser{name: name, links: make(map[rune]*listLink)}, "redis"
@@ -53,6 +53,9 @@ func (f *fixture) pod(name, list string, change ...func(*redlock.Config)) *listU
 	var nodes []redisnode.Node
 	for _, r := range list {
 		link := &listLink{Link: f.letter(r).Link(), addr: listAddr(host, unicode.ToUpper(r))}
+		if strings.HasPrefix(name, "db") {
+			link.addr += "?db=3"
+		}
 		if unicode.IsLower(r) {
 			cfg.Joining = append(cfg.Joining, link.addr)
 		}
@@ -341,6 +344,25 @@ func TestAWrongPodNeverStopsTheFleet(t *testing.T) {
 				replica = f.pod("replica", "ABC")
 			}
 		}
+		f.wantRefusal(wrong)
+	})
+}
+
+// The old replica's record lacks the database, as that of v0.18.0 does.
+func TestAnUpgradeKeepsItsRankWhileANodeIsDown(t *testing.T) {
+	t.Parallel()
+	onVotingNodes(t, func(f *fixture) {
+		old := f.pod("old", "ABC")
+		time.Sleep(time.Minute)
+		wrong := f.pod("wrong", "ABD") // it is safe while C is down, and resumes
+		f.letter('C').Faults().Down(true)
+		time.Sleep(time.Minute)
+		upgraded := f.pod("db", "ABC")
+		f.wantGrant(upgraded)
+		old.Close()
+		time.Sleep(time.Minute)
+		f.letter('C').Faults().Down(false)
+		during(35*time.Second, func() { f.wantGrant(upgraded) })
 		f.wantRefusal(wrong)
 	})
 }
