@@ -390,6 +390,15 @@ var electorMutants = []Mutant{
 		Run:     "^TestAStandbyAsksOnlyIfItCanStartTheTick$",
 	},
 	{
+		Name:    "a fast standby drops ticks in silence",
+		Rule:    "a new leader warns of the ticks that gocron dropped during its wait as a standby",
+		File:    "schedule/internal/takeover/report.go",
+		Old:     "t.marks.marked < j.waitedUntil {",
+		New:     "false {",
+		Package: "./schedule/internal/takeover",
+		Run:     "^TestANewLeaderWarnsOfTheTicksThatItsWaitAsAStandbyHasDropped$",
+	},
+	{
 		Name:    "the leader does not ask the nodes",
 		Rule:    "IsLeader asks a majority of the nodes at each tick",
 		File:    "schedule/internal/elector/tick.go",

@@ -2,6 +2,7 @@ package takeover
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -28,6 +29,39 @@ func TestAStandbyWarnsOfATickWhoseMarkItSeesOnlyOnAMinority(t *testing.T) {
 		if got := standby.Reports(); first != Wait || last != Marked || len(got) != c.warnings {
 			t.Errorf("%s: got the verdicts %v and %v, and the warnings %+v; want Wait, Marked and %d",
 				name, first, last, got, c.warnings)
+		}
+	}
+}
+
+// The leader's clock is 4.9 s behind, so the standby's call for a job of every 2 s waits that long.
+// The standby then takes over, and runs the job every 2 s.
+func TestANewLeaderWarnsOfTheTicksThatItsWaitAsAStandbyHasDropped(t *testing.T) {
+	t.Parallel()
+	for lastMark, warns := range map[time.Duration]bool{tick: true, tick + 4*s: false} {
+		r := newReplica()
+		marked := func(holder string, at time.Duration) []Node {
+			return []Node{{Holder: holder, By: "old", Mark: at, Asked: at, Since: s}}
+		}
+		c := r.ask("job")
+		r.Check(c)
+		r.Learn(marked("old", tick-2*s), "")
+		r.pass(4900 * ms)
+		r.Learn(marked("old", tick), "")
+		r.End(c, r.Check(c), errors.New("no"))
+
+		r.pass(1100 * ms)
+		r.Observe(r.now, "term", 10*s)
+		r.Learn(marked("term", lastMark), "term")
+		for range 3 {
+			r.run("job")
+			r.pass(2 * s)
+		}
+		var want []Report
+		if warns {
+			want = []Report{{Since: tick, Until: tick + 4900*ms, Reason: errAhead}}
+		}
+		if got := r.Reports(); !slices.Equal(got, want) {
+			t.Errorf("last mark at %v: got the warnings %+v, want %+v", lastMark-tick, got, want)
 		}
 	}
 }
