@@ -17,7 +17,8 @@ import (
 
 var ticks = flag.Int("ticks", 10000, "the size of a backlog or burst")
 
-// The counts include the job's one statement.
+// The counts include the job's one statement. On PostgreSQL they also include the search for an
+// earlier table, because the default search path begins with the user's schema.
 func testRoundTrips(f *fixture) {
 	r := startRelay(f, f.server)
 	f.url = r.url
@@ -27,10 +28,10 @@ func testRoundTrips(f *fixture) {
 		must(f.T, f.store.Advance(f.ctx, "job", point(n), point(n+1), f.write))
 		counts = append(counts, r.roundTrips.Swap(0))
 	}
-	want := int64(6)
+	want := int64(7)
 	switch {
 	case f.driver == "postgres": // lib/pq prepares a statement each time
-		want = 7
+		want = 9
 	case f.dialect == sqlcheckpoint.MySQL:
 		want = 10
 	}
