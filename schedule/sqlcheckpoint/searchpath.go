@@ -8,10 +8,12 @@ import (
 )
 
 // firstWithTable is a query for the position, from 1, of the first of the schemas %s that a user can
-// use and that has a table. It returns 0 if there is none.
+// use and that has a table. It returns 0 if there is none. A rotation of credentials can drop that
+// user, and has_schema_privilege fails for an unknown name. The connection's user then counts.
 const firstWithTable = "SELECT coalesce(min(array_position(ARRAY[%s]::text[], nspname::text)), 0)" +
 	" FROM pg_catalog.pg_namespace n, pg_catalog.pg_class c WHERE n.oid = relnamespace" +
-	" AND has_schema_privilege(?::name, n.oid, 'USAGE') AND relname = ?::name"
+	" AND has_schema_privilege(coalesce((SELECT rolname FROM pg_catalog.pg_roles" +
+	" WHERE rolname = ?::name), current_user), n.oid, 'USAGE') AND relname = ?::name"
 
 // lookUpEarlier returns the place of a table that has appeared earlier in PostgreSQL's search path
 // than the known one. Without such a table, it returns known.
