@@ -6,14 +6,15 @@ import (
 )
 
 var (
-	// urlText matches a URL, without the punctuation that follows it. One in quotes can have spaces.
-	// An escaped quote ends it too, as in a quoted JSON text.
-	urlText = regexp.MustCompile(
-		`"[\w+]+://(?:[^"\\]|\\[^"])+|\w://[^\s"]*[^\s"'\x60\\.,:;)>]`)
+	// urlText matches a URL, without the punctuation that follows it. One in quotes can have spaces
+	// and escaped quotes. One in escaped quotes, as in a quoted JSON text, ends at the next of them.
+	urlText = regexp.MustCompile(`"[\w+]+://(?:[^"\\]|\\.)+|\\"[\w+]+://(?:[^"\\]|\\[^"])+|` +
+		`\w://[^\s"]*[^\s"'\x60\\.,:;)>]`)
 
 	// requestText matches how net/http begins the error for a relative URL, or one without a scheme.
-	requestText = regexp.MustCompile(
-		`(?:Get|Head|Post|Put|Patch|Delete|Options) "(?:[^"\\]|\\[^"])+`)
+	requestText = regexp.MustCompile(`(?:Get|Head|Post|Put|Patch|Delete|Options) "(?:[^"\\]|\\.)+`)
+
+	schemeText = regexp.MustCompile(`^[\w+.-]+://`)
 
 	// hostText matches a URL from its host on. A URL with another @ does not match if it has a port,
 	// because in "user:12/secret@host" that is the start of a password.
@@ -35,7 +36,7 @@ func OnlyHosts(text string) string {
 	}
 	return requestText.ReplaceAllStringFunc(text, func(request string) string {
 		method, url, _ := strings.Cut(request, `"`)
-		if strings.Contains(url, "://") || !strings.ContainsAny(url, "/?") {
+		if schemeText.MatchString(url) || !strings.ContainsAny(url, "/?") {
 			return request
 		}
 		return method + `"` + onlyHost(url)
