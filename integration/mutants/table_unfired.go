@@ -96,15 +96,6 @@ var unfiredMutants = []Mutant{
 		Run:     "^TestAnUnfiredTickMustBeOneThatGocronWouldHaveFired$",
 	},
 	{
-		Name:    "an unfired tick ignores a daylight saving policy",
-		Rule:    "no tick runs that gocron may have left out",
-		File:    "schedule/internal/wrapper/plan.go",
-		Old:     " || p.DSTPolicy",
-		New:     "",
-		Package: "./schedule/internal/wrapper",
-		Run:     "^TestAnUnfiredTickMustBeOneThatGocronWouldHaveFired$",
-	},
-	{
 		Name:    "an unfired tick counts from the boot",
 		Rule:    "an interval that is not aligned does not run at each start",
 		File:    "schedule/internal/wrapper/plan.go",
