@@ -285,3 +285,24 @@ func TestAHandleShowsTheUsersScheduleAndZone(t *testing.T) {
 		}
 	})
 }
+
+// A zonedCron is a custom cron that is due each hour, and returns its times in its own zone.
+type zonedCron struct{ zone *time.Location }
+
+func (zonedCron) IsValid(string, *time.Location, time.Time) error { return nil }
+
+func (c zonedCron) Next(last time.Time) time.Time {
+	return last.Truncate(time.Hour).Add(time.Hour).In(c.zone)
+}
+
+func TestAHandleKeepsTheZoneOfACustomCron(t *testing.T) {
+	tokyo := loadZone(t, "Asia/Tokyo")
+	withFleet(t, func(f *fleet) {
+		job := f.program("a").add(crontab("own"), 0, gocron.WithCronImplementation(zonedCron{tokyo}))
+		next, err := job.NextRun()
+		f.Must(err)
+		if next.Location() != tokyo {
+			t.Errorf("got %v, want a time in %v", next, tokyo)
+		}
+	})
+}

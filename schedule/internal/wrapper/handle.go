@@ -105,7 +105,8 @@ func (h *lockedHandle) timeOr(ask func() (time.Time, error), finished time.Time)
 // for the hour that autumn repeats.
 func (h *lockedHandle) inLocation(t time.Time) time.Time {
 	j := h.current()
-	if t.IsZero() || j.Local || j.isOneTime() {
+	hasUsersZones := j.Local || j.isOneTime() || j.hasOwnCron()
+	if t.IsZero() || hasUsersZones {
 		return t
 	}
 	return t.In(j.shownZone(j.scheduler.traits))
