@@ -11,7 +11,8 @@ import (
 
 func main() {
 	s := newScheduler(redis.NewClient(&redis.Options{Addr: "127.0.0.1:6379"}))
-	must(s.NewJob(gocron.CronJob("* * * * *", false), gocron.NewTask(func() {})))
+	must(s.NewJob(gocron.CronJob("* * * * *", false), gocron.NewTask(func() {}),
+		gocron.WithName("job")))
 	s.Start()
 	log.Fatal(http.ListenAndServe("127.0.0.1:0", nil))
 }
