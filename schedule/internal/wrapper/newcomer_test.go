@@ -107,17 +107,13 @@ func TestAFunctionWithANameOfItsOwnNeedsNoOther(t *testing.T) {
 	})
 }
 
-// Only a chosen time, such as 01:00:00, can be the same in two builds.
-func TestAOneTimeLiteralWarnsOnlyIfAnotherBuildCanHaveItsTime(t *testing.T) {
+func TestAOneTimeLiteralOnlyGetsAWarning(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		p := f.program("a")
-		s, err := p.Locker.NewScheduler(gocron.WithLocation(time.UTC))
-		f.Must(err)
-		defer s.Shutdown()
-		_, err = s.NewJob(f.oneTimeAt(time.Hour+1234567), emptyTask())
+		_, err := p.NewJob(immediately(), emptyTask())
 		f.Must(err)
 		p.wantNoWarning()
-		_, err = s.NewJob(f.oneTimeAt(time.Hour), gocron.NewTask(literalInVariable))
+		_, err = p.NewJob(f.oneTimeAt(time.Hour+1234567), emptyTask())
 		f.Must(err)
 		p.wantOnly("WARN", "name can change with each build")
 	})
