@@ -20,7 +20,7 @@ func buildReport(ctx context.Context) error { return ctx.Err() }
 
 func report(ctx context.Context, _ schedule.Tick) error { return buildReport(ctx) }
 
-// taking returns work as a function that also takes a lock or a tick, and ignores it.
+// taking returns work as a function that also takes a lock, a token or a tick, and ignores it.
 func taking[T any](work taskFunc) func(context.Context, T) error {
 	return func(ctx context.Context, _ T) error { return work(ctx) }
 }

@@ -1,5 +1,5 @@
 // Command lock works under a lock; see docs/locks.md. Start three Redis servers as
-// examples/README.md shows, and run it in two terminals: the processes take turns.
+// docs/getting-started.md shows, and run it in two terminals: the processes take turns.
 package main
 
 import (

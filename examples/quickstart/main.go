@@ -1,5 +1,5 @@
-// Command quickstart is the README's program: its replicas share one gocron job. Start Redis on
-// port 7001, and run it in two terminals. Each logs the address of its status page.
+// Command quickstart is a program on Locker.NewScheduler: its replicas share one gocron job. Start
+// Redis on port 7001, and run it in two terminals. Each logs the address of its status page.
 package main
 
 import (

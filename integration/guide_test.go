@@ -17,22 +17,22 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// readmePeriod is how often the job of the README's program with an Elector is due.
-const readmePeriod = 30 * time.Second
+// guidePeriod is how often the job of examples/elector is due.
+const guidePeriod = 30 * time.Second
 
-var readmeRun = regexp.MustCompile(`(?m)^(.*) sending the newsletter$`)
+var guideRun = regexp.MustCompile(`(?m)^(.*) sending the newsletter$`)
 
-// The program runs as three processes on three nodes. Its leader is killed with a lease that
-// outlasts the next tick, which another replica must then take over. A node is killed before the
-// tick after that.
-func TestTheReadmesElectorRunsEachTickOnce(t *testing.T) {
+// The program of docs/getting-started.md runs as three processes on three nodes. Its leader is
+// killed with a lease that outlasts the next tick, which another replica must then take over. A
+// node is killed before the tick after that.
+func TestTheGuidesElectorRunsEachTickOnce(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 3)
 	client := f.admittedClient(redlock.Config{TTL: redlock.DefaultTTL, Prefix: "shop:"})
 	var group *replicaproc.TestGroup[struct{}]
-	record := func() *ticktest.Record { return readmeRuns(f, group.Replicas()) }
+	record := func() *ticktest.Record { return guideRuns(f, group.Replicas()) }
 	group = replicaproc.ForTest[struct{}](t, record)
-	program, replicas := buildReadmeProgram(f), map[string]*replicaproc.Replica{}
+	program, replicas := buildGuideProgram(f), map[string]*replicaproc.Replica{}
 	for i := range 3 {
 		cmd := exec.Command(program)
 		cmd.Env = []string{"TZ=UTC"}
@@ -43,10 +43,10 @@ func TestTheReadmesElectorRunsEachTickOnce(t *testing.T) {
 			func() bool { return strings.Contains(r.Log(), " started\n") })
 	}
 	awaitRun := func(tick time.Time) {
-		f.waitFor(3*readmePeriod, fmt.Sprint("a replica runs the tick of ", tick),
+		f.waitFor(3*guidePeriod, fmt.Sprint("a replica runs the tick of ", tick),
 			func() bool { return len(record().Missed("", []time.Time{tick})) == 0 })
 	}
-	first := nextReadmeTick()
+	first := nextGuideTick()
 	awaitRun(first)
 
 	leader, tick := awaitLeaseBeyondTick(f, client)
@@ -56,23 +56,23 @@ func TestTheReadmesElectorRunsEachTickOnce(t *testing.T) {
 
 	_, tick = awaitLeaseBeyondTick(f, client)
 	f.must(f.Nodes[0].Kill())
-	last := tick.Add(readmePeriod) // until then, a standby could still repeat the tick
+	last := tick.Add(guidePeriod) // until then, a standby could still repeat the tick
 	awaitRun(last)
-	ticks := ticktest.Every(readmePeriod, first, last)
+	ticks := ticktest.Every(guidePeriod, first, last)
 	if missed := record().Missed("", ticks); len(missed) > 0 {
 		t.Errorf("of the ticks %v, %v did not run", ticks, missed)
 	}
 }
 
-func nextReadmeTick() time.Time { return time.Now().Truncate(readmePeriod).Add(readmePeriod) }
+func nextGuideTick() time.Time { return time.Now().Truncate(guidePeriod).Add(guidePeriod) }
 
 // awaitLeaseBeyondTick waits for the renewal that extends the leader's lease beyond the next tick,
 // on all nodes. It returns the leader's identity, and that tick. If it sees the renewal late, it
 // waits for another tick, because a fault during the start of a run may cost that run.
 func awaitLeaseBeyondTick(f *fixture, c *redlock.Client) (leader string, tick time.Time) {
 	f.Helper()
-	f.waitFor(4*readmePeriod, "the lease outlasts the next tick", func() bool {
-		tick = nextReadmeTick()
+	f.waitFor(4*guidePeriod, "the lease outlasts the next tick", func() bool {
+		tick = nextGuideTick()
 		if time.Until(tick) > redlock.DefaultTTL {
 			return false
 		}
@@ -85,21 +85,21 @@ func awaitLeaseBeyondTick(f *fixture, c *redlock.Client) (leader string, tick ti
 	return leader, tick
 }
 
-// readmeRuns returns the runs in the replicas' logs.
-func readmeRuns(f *fixture, replicas []*replicaproc.Replica) *ticktest.Record {
+// guideRuns returns the runs in the replicas' logs.
+func guideRuns(f *fixture, replicas []*replicaproc.Replica) *ticktest.Record {
 	record := new(ticktest.Record)
 	for _, r := range replicas {
-		for _, line := range readmeRun.FindAllStringSubmatch(r.Log(), -1) {
+		for _, line := range guideRun.FindAllStringSubmatch(r.Log(), -1) {
 			began, err := time.Parse("2006/01/02 15:04:05", line[1])
 			f.must(err)
-			record.Add(ticktest.Run{At: began.Truncate(readmePeriod), Replica: r.Name, Began: began})
+			record.Add(ticktest.Run{At: began.Truncate(guidePeriod), Replica: r.Name, Began: began})
 		}
 	}
 	return record
 }
 
-// buildReadmeProgram compiles the program with the addresses of the nodes, and no other change.
-func buildReadmeProgram(f *fixture) (binary string) {
+// buildGuideProgram compiles the program with the addresses of the nodes, and no other change.
+func buildGuideProgram(f *fixture) (binary string) {
 	source, err := os.ReadFile("../examples/elector/main.go")
 	f.must(err)
 	var pairs []string
