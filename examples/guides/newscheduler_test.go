@@ -129,6 +129,15 @@ func TestATaskCanFinishDuringShutdown(t *testing.T) {
 	})
 }
 
+// reportEachNight runs a task with the context that gocron passes.
+func reportEachNight(ctx context.Context, client *redlock.Client, buildReport taskFunc) error {
+	scheduler := must(withLocker(client))
+	_, err := scheduler.NewJob(gocron.CronJob("0 3 * * *", false),
+		gocron.NewTask(buildReport), // no argument for the context
+		gocron.WithName("report"))
+	return errors.Join(err, runGocron(ctx, scheduler))
+}
+
 // runUntilCanceled runs a task that obeys the program's context.
 func runUntilCanceled(
 	ctx context.Context, scheduler gocron.Scheduler, buildReport func(context.Context) error,
