@@ -15,7 +15,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
-	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 )
 
 // attemptWithin is enough time for the next attempt, also during a short outage or a deploy.

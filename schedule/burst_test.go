@@ -12,7 +12,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
-	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/recovery"
 )
 
 // Many jobs are due at the same time on all replicas, and the nodes cannot answer all claims within

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/quorumlock/quorumlock/schedule/internal/once"
-	"github.com/quorumlock/quorumlock/schedule/internal/runs"
+	"github.com/quorumlock/quorumlock/schedule/internal/database/once"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/runs"
 )
 
 // A Checkpoint says how far a job with [WithExactlyOnce] has got. Its times are whole milliseconds.

@@ -8,8 +8,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/redlock"
-	"github.com/quorumlock/quorumlock/schedule/internal/claim"
-	"github.com/quorumlock/quorumlock/schedule/internal/source"
+	"github.com/quorumlock/quorumlock/schedule/internal/database/source"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
 
 // minPause is the shortest pause between two tries of a tick.

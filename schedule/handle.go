@@ -6,7 +6,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/calendar/gocronx"
 )
 
 // A handle is the gocron.Job that Add returns. It wraps gocron's own job, and overrides the methods

@@ -10,9 +10,9 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/schedule/internal/claim"
-	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
-	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+	"github.com/quorumlock/quorumlock/schedule/internal/calendar/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
 
 // The hooks of a job serve gocron as both the job's locker and its task.

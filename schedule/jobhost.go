@@ -3,8 +3,8 @@ package schedule
 import (
 	"time"
 
-	"github.com/quorumlock/quorumlock/schedule/internal/claim"
-	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/recovery"
 )
 
 // A jobHost implements recovery.Host for a job of a Scheduler.

@@ -4,8 +4,8 @@ import (
 	"hash/maphash"
 	"sync"
 
-	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
-	"github.com/quorumlock/quorumlock/schedule/internal/roster"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/recovery"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/roster"
 )
 
 // A jobTable holds the current jobs of a Scheduler by name.

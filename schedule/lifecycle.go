@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/schedule/internal/runs"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/runs"
 )
 
 type schedulerState uint8

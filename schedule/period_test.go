@@ -10,7 +10,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 )
 
 // longCrontab is due at the given minutes after midnight. Its stored description lacks the offset.

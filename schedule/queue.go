@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/schedule/internal/claim"
-	"github.com/quorumlock/quorumlock/schedule/internal/runs"
-	"github.com/quorumlock/quorumlock/schedule/internal/slots"
-	"github.com/quorumlock/quorumlock/schedule/internal/source"
+	"github.com/quorumlock/quorumlock/schedule/internal/database/source"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/runs"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/slots"
 )
 
 const (

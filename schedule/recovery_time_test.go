@@ -13,7 +13,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// The times from the death of a runner that internal/recovery/watch.go states.
+// The times from the death of a runner that internal/tick/recovery/watch.go states.
 const (
 	nextAttemptWithin = redlock.DefaultTTL + 10*second
 	lostReportWithin  = redlock.DefaultTTL + 30*second

@@ -15,7 +15,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 )
 
 // A deployment runs a sequence of replicas with the same job. Its times are minutes since midnight.

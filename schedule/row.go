@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/schedule/internal/operate"
-	"github.com/quorumlock/quorumlock/schedule/internal/source"
-	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
+	"github.com/quorumlock/quorumlock/schedule/internal/database/source"
+	"github.com/quorumlock/quorumlock/schedule/internal/operator/operate"
 )
 
 // A rowSource is what a row needs from the follower of its Source; see source.Follower.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/redlock"
-	"github.com/quorumlock/quorumlock/schedule/internal/claim"
-	"github.com/quorumlock/quorumlock/schedule/internal/runs"
-	"github.com/quorumlock/quorumlock/schedule/internal/slots"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/runs"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/slots"
 )
 
 // settleTime is how long Shutdown still waits after its context has ended.

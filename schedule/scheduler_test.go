@@ -17,7 +17,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
-	"github.com/quorumlock/quorumlock/schedule/internal/runs"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/runs"
 )
 
 func TestEachTickRunsOnce(t *testing.T) {

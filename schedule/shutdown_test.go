@@ -12,7 +12,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/redlock"
-	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
 
 // synctest detects leaked goroutines, so these tests need no separate leak check.

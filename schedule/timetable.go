@@ -6,14 +6,15 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
-	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+	"github.com/quorumlock/quorumlock/schedule/internal/calendar/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
+	"github.com/quorumlock/quorumlock/schedule/internal/nodes/backend"
 )
 
 // A timetable lists the next scheduled times of jobs.
 type timetable struct {
 	life     *lifecycle
-	clock    *gocronx.Clock
+	clock    *backend.NodeClock
 	location *time.Location
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
 
 // deployWaiting starts a replica whose job is due at minutes 10, 20 and 30, and takes 25 minutes.

@@ -5,7 +5,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: no tick is inherited",
 		Rule:    "a tick that both schedules have stays",
-		File:    "schedule/internal/recovery/lineage.go",
+		File:    "schedule/internal/tick/recovery/lineage.go",
 		Old:     "for i, f := range list {",
 		New:     "for i, f := range list[:0] {",
 		Package: "./schedule",
@@ -14,10 +14,10 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: no tick is inherited, simulated table",
 		Rule:    "a tick that both schedules have stays",
-		File:    "schedule/internal/recovery/lineage.go",
+		File:    "schedule/internal/tick/recovery/lineage.go",
 		Old:     "for i, f := range list {",
 		New:     "for i, f := range list[:0] {",
-		Package: "./schedule/internal/ticksim",
+		Package: "./schedule/internal/testing/ticksim",
 		Run:     "^TestTable$",
 		Env:     moreSeeds,
 	},
@@ -42,7 +42,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a scan ignores other offsets",
 		Rule:    "a period runs once, whatever its offset",
-		File:    "schedule/internal/recovery/facts.go",
+		File:    "schedule/internal/tick/recovery/facts.go",
 		Old:     "v.periodRecords(*t, f.records)",
 		New:     "f.records + 0",
 		Package: "./schedule",
@@ -60,16 +60,16 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a failed commit is recovered although its period has run",
 		Rule:    "a period that has started with another offset gets no attempt at its former time",
-		File:    "schedule/internal/recovery/facts.go",
+		File:    "schedule/internal/tick/recovery/facts.go",
 		Old:     "v.ranAtAnotherTime(id, reads)",
 		New:     "false",
-		Package: "./schedule/internal/recovery",
+		Package: "./schedule/internal/tick/recovery",
 		Run:     "^TestFailedCommitIsNotRecoveredIfItsPeriodHasRunWithAnotherOffset$",
 	},
 	{
 		Name:    "edits: a scan knows only described offsets",
 		Rule:    "a period runs once, whatever its description",
-		File:    "schedule/internal/recovery/period.go",
+		File:    "schedule/internal/tick/recovery/period.go",
 		Old:     "if then == t.ID() {",
 		New:     "if true {",
 		Package: "./schedule",
@@ -87,7 +87,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a rerun takes the offset of its replica",
 		Rule:    "a rerun keeps the period of its tick",
-		File:    "schedule/internal/claim/request.go",
+		File:    "schedule/internal/tick/claim/request.go",
 		Old:     "c.requestOffset(req, out.Reads)",
 		New:     "t.Offset",
 		Package: "./schedule",
@@ -96,13 +96,13 @@ var editMutants = []Mutant{
 	{
 		Name: "edits: a late row leaves no evidence, simulated table",
 		Rule: "a tick from before the nodes knew its row is reported after a restart",
-		File: "schedule/internal/recovery/facts.go",
+		File: "schedule/internal/tick/recovery/facts.go",
 		Old:  "f.staleRecord = v.HasStaleRecord(id)",
 		New: "f.staleRecord = v.HasStaleRecord(id)\n" +
 			"if t.At.Before(j.Scanner.config.Clock.At(j.Added)) &&\n" +
 			"!v.ScheduleSince(j.Ticks.Recorder.Description()).Before(t.At) {\n" +
 			"f.owed, f.lacksResult = false, false\n}",
-		Package: "./schedule/internal/ticksim",
+		Package: "./schedule/internal/testing/ticksim",
 		Run:     "^TestTable$",
 		Env:     moreSeeds,
 	},
@@ -118,7 +118,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a new row is no evidence",
 		Rule:    "a row from during an outage is reported after a loss of all data",
-		File:    "schedule/internal/recovery/row.go",
+		File:    "schedule/internal/tick/recovery/row.go",
 		Old:     "if row.Unseen.IsZero() {",
 		New:     "if true {",
 		Package: "./schedule",
@@ -136,7 +136,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a claim trusts a node that is newer than the period",
 		Rule:    "a period that may have run is reported",
-		File:    "schedule/internal/claim/claimer.go",
+		File:    "schedule/internal/tick/claim/claimer.go",
 		Old:     "t.ID()-lead",
 		New:     "t.ID()",
 		Package: "./schedule",
@@ -145,7 +145,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a scan trusts a node that is newer than the period",
 		Rule:    "a period that may have run is reported",
-		File:    "schedule/internal/recovery/period.go",
+		File:    "schedule/internal/tick/recovery/period.go",
 		Old:     "if own != ledger.LateMissed ||",
 		New:     "if true ||",
 		Package: "./schedule",
@@ -163,7 +163,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a removed tick is caught up",
 		Rule:    "no tick starts at a time that its row no longer has",
-		File:    "schedule/internal/recovery/decide.go",
+		File:    "schedule/internal/tick/recovery/decide.go",
 		Old:     "return decideRemoved(f)",
 		New:     "return decideMissed(p.catchUp, f)",
 		Package: "./schedule",
@@ -172,7 +172,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a known edit in between is ignored",
 		Rule:    "a replica does not warn of a tick that it knows was never due",
-		File:    "schedule/internal/recovery/removed.go",
+		File:    "schedule/internal/tick/recovery/removed.go",
 		Old:     "own.Since > f.Since &&",
 		New:     "false &&",
 		Package: "./schedule",
@@ -181,7 +181,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: Since proves that a removed tick was due",
 		Rule:    "a tick that was never due is not reported",
-		File:    "schedule/internal/recovery/removed.go",
+		File:    "schedule/internal/tick/recovery/removed.go",
 		Old:     "t.unproven = true",
 		New:     "t.unproven = false",
 		Package: "./schedule",

@@ -215,7 +215,7 @@ var ledgerMutants = []Mutant{
 		File:    "internal/ledger/schedule.go",
 		Old:     "return ran && !storesSchedule",
 		New:     "return ran || storesSchedule",
-		Package: "./schedule/internal/ticksim",
+		Package: "./schedule/internal/testing/ticksim",
 		Run:     "^TestDeploys$",
 	},
 }

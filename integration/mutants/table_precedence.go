@@ -89,7 +89,7 @@ var precedenceMutants = []Mutant{
 		File:    "internal/nodelist/gate.go",
 		Old:     " || w.nodes.IsStopped()",
 		New:     "",
-		Package: "./schedule/internal/jobstore",
+		Package: "./schedule/internal/nodes/jobstore",
 		Run:     "^TestStopEndsAClaimThatWaitsForTheLists$",
 	},
 	{

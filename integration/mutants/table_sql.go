@@ -122,10 +122,10 @@ var sqlMutants = []Mutant{
 	{
 		Name:    "a repeated transaction needs no slot",
 		Rule:    "a tick that has given up its slot queues for another",
-		File:    "schedule/internal/once/pause.go",
+		File:    "schedule/internal/database/once/pause.go",
 		Old:     `if !place.Granted() {`,
 		New:     `if false {`,
-		Package: "./schedule/internal/once",
+		Package: "./schedule/internal/database/once",
 		Run:     "^TestATickGivesUpItsSlotWhileTheStorePauses$",
 	},
 }

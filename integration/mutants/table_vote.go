@@ -127,7 +127,7 @@ var voteMutants = []Mutant{
 		File:    "quorum/vote/tick.go",
 		Old:     "read := r.Answered && r.Granted && r.Knows",
 		New:     "read := r.Answered && r.Knows",
-		Package: "./schedule/internal/claim",
+		Package: "./schedule/internal/tick/claim",
 		Run:     "^(TestRefusingNodeMayStillGetCommit)$",
 	},
 	{
@@ -136,7 +136,7 @@ var voteMutants = []Mutant{
 		File:    "quorum/vote/tick.go",
 		Old:     "if n >= quorum {\n\t\t\treturn TickTaken",
 		New:     "if n+len(records)-1 >= quorum {\n\t\t\treturn TickTaken",
-		Package: "./schedule/internal/claim",
+		Package: "./schedule/internal/tick/claim",
 		Run:     "^(TestPartialCommitsDoNotAddUp)$",
 	},
 	{
@@ -145,7 +145,7 @@ var voteMutants = []Mutant{
 		File:    "quorum/vote/tick.go",
 		Old:     "read := r.Answered && r.Granted && r.Knows",
 		New:     "read := r.Answered && r.Granted",
-		Package: "./schedule/internal/claim",
+		Package: "./schedule/internal/tick/claim",
 		Run:     "^(TestNodeThatLostTickRecordProvesNothing|TestNodeRestoredFromSnapshotProvesNothing)$",
 	},
 	{
@@ -154,7 +154,7 @@ var voteMutants = []Mutant{
 		File:    "quorum/vote/tick.go",
 		Old:     "r.Owner == \"\" || abandoned(r.Owner)",
 		New:     "r.Owner == \"\" || abandoned(r.Owner) && false",
-		Package: "./schedule/internal/claim",
+		Package: "./schedule/internal/tick/claim",
 		Run:     "^(TestReplicaRetriesItsOwnUnconfirmedCommit)$",
 	},
 	{
@@ -163,7 +163,7 @@ var voteMutants = []Mutant{
 		File:    "quorum/vote/tick.go",
 		Old:     "if proven[x]+unread >= quorum {",
 		New:     "if proven[x] > len(reads) {",
-		Package: "./schedule/internal/ticksim",
+		Package: "./schedule/internal/testing/ticksim",
 		Run:     "^TestTicks$",
 	},
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
-	"github.com/quorumlock/quorumlock/schedule/internal/bulk"
-	"github.com/quorumlock/quorumlock/schedule/internal/ticktime"
+	"github.com/quorumlock/quorumlock/schedule/internal/calendar/ticktime"
+	"github.com/quorumlock/quorumlock/schedule/internal/operator/bulk"
 )
 
 // why shows the status of the ticks that fit a time. If none fits, it names the nearest tick.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/quorumlock/quorumlock/schedule/internal/once"
+	"github.com/quorumlock/quorumlock/schedule/internal/database/once"
 )
 
 // spareWait is how long the pool may take to show that it has connections to spare.

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/quorumlock/quorumlock/schedule/internal/once"
+	"github.com/quorumlock/quorumlock/schedule/internal/database/once"
 )
 
 // Suppose that 24 bills are due at 10:00, and take their numbers from one counter. At a strict

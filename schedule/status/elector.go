@@ -6,7 +6,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/schedule"
-	"github.com/quorumlock/quorumlock/schedule/internal/inspect"
+	"github.com/quorumlock/quorumlock/schedule/internal/operator/inspect"
 )
 
 // ElectorHandlers makes the handlers for an Elector; see [ForElector].

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/quorumlock/quorumlock/schedule/internal/leadership"
+	"github.com/quorumlock/quorumlock/schedule/internal/operator/inspect"
 )
 
 // An electorPage serves the page of an Elector.
@@ -40,7 +40,7 @@ func (p electorPage) view(ctx context.Context) electionView {
 type electionView struct {
 	view
 	name      string // escaped
-	state     leadership.State
+	state     inspect.ElectionState
 	leading   bool
 	idleSince time.Time // see inspect.Candidate
 }

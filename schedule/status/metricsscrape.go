@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/schedule/internal/leadership"
+	"github.com/quorumlock/quorumlock/schedule/internal/operator/inspect"
 	"github.com/quorumlock/quorumlock/schedule/internal/series"
 )
 
@@ -77,7 +77,7 @@ func replicaFamilies(v *snapshot) []series.Family { return measure(replicaGauges
 // An electionState is a candidate with what the nodes have said about its election.
 type electionState struct {
 	candidate
-	state leadership.State
+	state inspect.ElectionState
 }
 
 func electionFamilies(elections ...electionState) []series.Family {

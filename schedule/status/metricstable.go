@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/quorumlock/quorumlock/schedule/internal/timeline"
+	"github.com/quorumlock/quorumlock/schedule/internal/operator/timeline"
 )
 
 // This file is the table of metrics, for the handlers and for the module promquorumlock.

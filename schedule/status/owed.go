@@ -8,7 +8,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/schedule/internal/timeline"
+	"github.com/quorumlock/quorumlock/schedule/internal/operator/timeline"
 	"github.com/quorumlock/quorumlock/schedule/status/internal/command"
 )
 

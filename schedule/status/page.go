@@ -12,7 +12,7 @@ import (
 	"sync"
 
 	"github.com/quorumlock/quorumlock/schedule"
-	"github.com/quorumlock/quorumlock/schedule/internal/statuscache"
+	"github.com/quorumlock/quorumlock/schedule/internal/operator/inspect"
 	"github.com/quorumlock/quorumlock/schedule/status/internal/command"
 )
 
@@ -139,7 +139,7 @@ func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
 	}
 	// Before and after an action, the visitor must not see a cached history. With thousands of jobs,
 	// the cached one may also be old.
-	fresh := query.Has("do") || query.Has("did") || statuscache.KeepsLonger(len(v.jobs))
+	fresh := query.Has("do") || query.Has("did") || inspect.KeepsLonger(len(v.jobs))
 	j := p.replica.find(r.Context(), v.snapshot, name, fresh)
 	switch {
 	case j == nil && v.invalidRow(name) != nil:

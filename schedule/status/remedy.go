@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
-	"github.com/quorumlock/quorumlock/schedule/internal/bulk"
+	"github.com/quorumlock/quorumlock/schedule/internal/operator/bulk"
 	"github.com/quorumlock/quorumlock/schedule/status/internal/command"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/schedule"
-	"github.com/quorumlock/quorumlock/schedule/internal/inspect"
+	"github.com/quorumlock/quorumlock/schedule/internal/operator/inspect"
 	"github.com/quorumlock/quorumlock/schedule/status/internal/command"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
-	"github.com/quorumlock/quorumlock/schedule/internal/inspect"
+	"github.com/quorumlock/quorumlock/schedule/internal/operator/inspect"
 )
 
 // The actions, as they are named in the form field "do" and passed to the allow functions.

@@ -1,0 +1,135 @@
+package wrapper_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/internal/testing/lockertest"
+)
+
+// startAt returns a start time, which may have passed.
+func (f *fleet) startAt(offset time.Duration) gocron.JobOption {
+	return gocron.WithStartAt(gocron.WithStartDateTimePast(f.At(offset)))
+}
+
+func everyFiveMinutes() gocron.JobDefinition { return gocron.CronJob("*/5 * * * *", false) }
+
+func TestADroppedStartTimeOwesNoEarlierTick(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		a := f.program("a")
+		job := a.add(lockertest.EveryMinute(), 0, f.startAt(4*time.Minute))
+		f.Must(job.RunNow()) // its result stores a schedule too
+		f.UntilMinute(4.6)
+		a.Stop()
+		f.program("b").add(lockertest.EveryMinute(), 0, schedule.RepeatUnfinished(true))
+		f.UntilMinute(5.9)
+		f.WantRunsAfter(0, 4*time.Minute, 5*time.Minute)
+		f.WantReports()
+	})
+}
+
+func TestAStartTimeOfEachBootHidesNoDowntime(t *testing.T) {
+	t.Parallel()
+	for name, start := range map[string]time.Duration{
+		"the next tick": 10 * time.Minute,
+		"in a moment":   6*time.Minute + 5*time.Second,
+		"a moment ago":  6*time.Minute - time.Second,
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				a := f.program("a")
+				a.add(everyFiveMinutes(), 0, f.startAt(5*time.Minute))
+				f.UntilMinute(4)
+				a.Stop()
+				f.UntilMinute(6)
+				f.program("b").add(everyFiveMinutes(), 0, f.startAt(start))
+				f.UntilMinute(8)
+				f.WantReports("5 missed")
+			})
+		})
+	}
+}
+
+func TestADailyJobKeepsItsZoneWhateverThatOfItsStartTime(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		east := gocron.WithLocation(time.FixedZone("east", 3600))
+		daily := gocron.DailyJob(1, gocron.NewAtTimes(gocron.NewAtTime(3, 0, 0)))
+		a, b := f.program("a", east), f.program("b", east)
+		a.add(daily, 0, f.startAt(2*time.Hour))
+		b.add(daily, 0)
+		f.UntilMinute(30)
+		a.wantNoWarning()
+		b.wantNoWarning()
+	})
+}
+
+func TestRunsAndReportsOfAnIntervalWithAStartTimeHaveItsDueTime(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a")
+		ticks := make(chan schedule.Tick, 10)
+		_, err := p.NewJob(gocron.DurationJob(2*time.Minute), gocron.NewTask(func(ctx context.Context) {
+			tick, _ := schedule.TickFromContext(ctx)
+			ticks <- tick
+		}), gocron.WithName("job"), f.startAt(3*time.Minute))
+		f.Must(err)
+		f.CutBetween(4.9, 5.9, p.Client)
+		f.UntilMinute(9)
+		f.WantReports("4 missed")
+		for due, tick := range map[time.Duration]schedule.Tick{
+			3 * time.Minute: <-ticks, 5 * time.Minute: f.Missed()[0].Tick,
+		} {
+			if !tick.Local().Equal(f.At(due)) || !tick.At.Equal(f.At(due-time.Minute)) {
+				f.Errorf("got Local %v and At %v, want %v and a minute less", tick.Local(), tick.At, due)
+			}
+		}
+	})
+}
+
+func TestAnIntervalHasTheZoneOfItsStartTimeInTheDefaultLocation(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		start := f.At(time.Minute).In(time.FixedZone("west", -5*3600))
+		local := make(chan time.Time, 1)
+		_, err := f.program("a", gocron.WithLocation(time.Local)).NewJob(gocron.DurationJob(time.Hour),
+			gocron.NewTask(func(ctx context.Context) {
+				tick, _ := schedule.TickFromContext(ctx)
+				local <- tick.Local()
+			}), gocron.WithName("job"), gocron.WithStartAt(gocron.WithStartDateTime(start)))
+		f.Must(err)
+		if got, want := (<-local).Format(time.RFC3339), start.Format(time.RFC3339); got != want {
+			f.Errorf("got %s, want %s", got, want)
+		}
+	})
+}
+
+func TestAnIntervalMayStopBeforeItsFirstTick(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a")
+		f.UntilMinute(2)
+		for _, stop := range []time.Duration{3 * time.Minute, 4 * time.Minute} {
+			p.Job(stop.String(), gocron.DurationJob(2*time.Minute), time.Second, 0,
+				gocron.WithStopAt(gocron.WithStopDateTime(f.At(stop))))
+		}
+		f.UntilMinute(7)
+		f.WantRunsAfter(0)
+		f.WantReports()
+	})
+}
+
+// gocron runs a one-time job at its times, whatever its start time is.
+func TestAStartTimeHidesNoTickOfAOneTimeJob(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p := f.program("a")
+		p.add(f.atMinutesOneAndTwo(), 0, f.startAt(3*time.Minute))
+		f.UntilMinute(0.9)
+		f.Must(p.StopJobs())
+		f.UntilMinute(1.6)
+		p.Start()
+		f.UntilMinute(6)
+		f.WantRunsAfter(0, 2*time.Minute)
+		f.WantReports("1 missed")
+	})
+}
