@@ -399,6 +399,15 @@ var electorMutants = []Mutant{
 		Run:     "^TestANewLeaderWarnsOfTheTicksThatItsWaitAsAStandbyHasDropped$",
 	},
 	{
+		Name:    "a lease on a majority hides a lost mark",
+		Rule:    "a standby warns if only a loss of data makes a mark count as a run",
+		File:    "schedule/internal/hook/takeover/report.go",
+		Old:     "t.restartedAt > c.due.Wall",
+		New:     "false",
+		Package: "./schedule/internal/hook/takeover",
+		Run:     "^TestAStandbyWarnsIfOnlyALossOfDataMakesAMarkARun$",
+	},
+	{
 		Name:    "the leader does not ask the nodes",
 		Rule:    "IsLeader asks a majority of the nodes at each tick",
 		File:    "schedule/internal/hook/elector/tick.go",

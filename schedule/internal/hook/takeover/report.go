@@ -46,6 +46,7 @@ type reporter struct {
 	leader      string        // the holder of the lease at the last read, if it had a majority
 	lastLeader  string        // the last such holder
 	leaderSince time.Duration // when a read has first shown lastLeader
+	restartedAt time.Duration // when the newest data of any node has begun
 }
 
 // AwaitNewNodes records that the nodes were new when the Elector started, and have elected a leader
@@ -68,6 +69,11 @@ func (t *Tracker) Reports() []Report {
 // 03:00:00. On each standby, a call follows a refusal as if it came from a queue.
 func (t *Tracker) reportRead(seen []Node) {
 	t.dropStartedTicks()
+	for _, n := range seen {
+		if n.Since != 0 {
+			t.restartedAt = max(t.restartedAt, n.Since+n.Ahead)
+		}
+	}
 	t.leader = leaderOf(seen, t.marks.quorum())
 	if t.leader == "" {
 		return
@@ -282,10 +288,13 @@ func (t *Tracker) reportLateStart(c *Call, v Verdict) {
 //
 // Only a mark on a majority shows a run. Suppose that the leader reaches one of three nodes at
 // 03:00:00, and crashes at 03:00:03, when another node restarts empty. Its tick has not started.
+// Of five nodes, a majority then still shows its lease, so only the restart shows the doubt.
 func (t *Tracker) reportMarked(c *Call, err error) {
 	hasStarted := t.matchesMark(c) && t.marks.stored >= c.due.Wall-t.guard
+	mayHaveLostMark := t.matchesMark(c) && t.restartedAt > c.due.Wall
+	isDoubtful := !hasStarted && (mayHaveLostMark || t.mayBeDropped(c))
 	switch {
-	case t.term != "", c.waited && !hasStarted && t.mayBeDropped(c):
+	case t.term != "", c.waited && isDoubtful:
 		t.reports = append(t.reports, *t.newReport(c, err))
 	case t.isCommon(c) && t.marks.marked < c.due.Wall-t.guard: // refused only for its possible age
 		t.noteUnstarted(c)

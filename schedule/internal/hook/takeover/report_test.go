@@ -65,3 +65,25 @@ func TestANewLeaderWarnsOfTheTicksThatItsWaitAsAStandbyHasDropped(t *testing.T) 
 		}
 	}
 }
+
+// The leader has reached two of five nodes, and crashed. A third node has restarted empty, so it may
+// have had the mark too. The other four still show that leader's lease.
+func TestAStandbyWarnsIfOnlyALossOfDataMakesAMarkARun(t *testing.T) {
+	t.Parallel()
+	for restart, warnings := range map[time.Duration]int{tick + 2*s: 1, tick - 2*s: 0} {
+		r := replica{NewTracker(5, guard, 30*s, clock.Reading{Wall: tick})}
+		plain := Node{Holder: "old", Since: s}
+		marked := Node{Holder: "old", Since: s, By: "old", Mark: tick, Asked: tick}
+		c := r.ask("job")
+		r.Check(c)
+		r.Learn([]Node{plain, plain, plain}, "")
+		r.pass(2500 * ms)
+		r.Learn([]Node{marked, marked, plain, plain, {Since: restart}}, "")
+		verdict := r.Check(c)
+		r.End(c, verdict, errors.New("no"))
+		if got := r.Reports(); verdict != Marked || len(got) != warnings {
+			t.Errorf("restart at %v: got the verdict %v and the warnings %+v, want Marked and %d",
+				restart-tick, verdict, got, warnings)
+		}
+	}
+}
