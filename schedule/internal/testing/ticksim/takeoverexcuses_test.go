@@ -35,6 +35,8 @@ func (c *takeoverChecker) excuseSilence(tick gocronTick) string {
 	switch {
 	case c.wasPaused(tick):
 		return "the leader had called StopJobs, and then called Start"
+	case c.wasPassedByANewLeader(tick):
+		return "a new replica's clock was past it, and that replica led before the others got to it"
 	case c.single:
 	case named:
 		return "the replica that knew of it crashed before its warning"
@@ -46,11 +48,15 @@ func (c *takeoverChecker) excuseSilence(tick gocronTick) string {
 
 // excuseCost excuses a tick that has cost more than the row of its event allows.
 func (c *takeoverChecker) excuseCost(tick gocronTick) string {
-	if c.wasQueuedOnStandby(tick) {
-		return "it was queued on a standby, behind a call that waited in vain"
-	}
-	if c.wasConfirmedTooLate(tick) {
+	switch {
+	case c.wasQueuedOnStandby(tick), c.wasDroppedOnStandby(tick):
+		return "it was queued or dropped on a standby, behind a call that waited in vain"
+	case c.wasConfirmedTooLate(tick):
 		return "the nodes confirmed it just after its leader's lease had ended"
+	case c.metFormerLeader(tick):
+		return "the standby had run the job's previous tick as the leader"
+	case c.wasPassedByANewLeader(tick):
+		return "a new replica's clock was past it, and that replica led before the others got to it"
 	}
 	return c.excuseUnseen(tick)
 }
@@ -76,6 +82,46 @@ func (c *takeoverChecker) wasQueuedOnStandby(tick gocronTick) bool {
 			expired := earlier.err != nil && earlier.answered-earlier.asked >= takeoverLimit
 			return expired && earlier.by == call.by && (call.began-earlier.answered).Abs() < guard/2
 		})
+	})
+}
+
+// wasDroppedOnStandby reports whether the tick was due while the job's previous call waited for the
+// whole limit of WithTakeover. gocron sets no timer meanwhile.
+func (c *takeoverChecker) wasDroppedOnStandby(tick gocronTick) bool {
+	return slices.ContainsFunc(c.calls, func(earlier *gocronCall) bool {
+		expired := earlier.err != nil && earlier.answered-earlier.asked >= takeoverLimit
+		due := tick.at - earlier.by.skew
+		return expired && earlier.job == tick.job && earlier.asked < due && due <= earlier.answered
+	})
+}
+
+// metFormerLeader reports whether a standby has refused the tick, and its last call for that job was
+// a run in an earlier term. The call can then be for an old tick that has waited behind that run.
+func (c *takeoverChecker) metFormerLeader(tick gocronTick) bool {
+	return slices.ContainsFunc(c.callsOf[tick], func(call *gocronCall) bool {
+		var last *gocronCall
+		for _, other := range c.calls {
+			if other.by == call.by && other.job == call.job && other.asked < call.asked {
+				last = other
+			}
+		}
+		if call.led || last == nil || last.err != nil {
+			return false
+		}
+		return slices.ContainsFunc(c.runs, func(run *gocronCall) bool {
+			return run.by != call.by && last.asked < run.asked && run.asked < call.asked
+		})
+	})
+}
+
+// wasPassedByANewLeader reports whether a replica has started after the tick by its own clock, but
+// has run a job before the tick was due on the others. Its mark then ends their calls.
+func (c *takeoverChecker) wasPassedByANewLeader(tick gocronTick) bool {
+	calls := c.callsOf[tick]
+	return len(calls) > 0 && slices.ContainsFunc(c.runs, func(run *gocronCall) bool {
+		wasEarlier := func(call *gocronCall) bool { return call.asked+confirmTime < run.asked }
+		startedLater := run.by.history.started > tick.at-run.by.skew
+		return startedLater && !slices.ContainsFunc(calls, wasEarlier)
 	})
 }
 
