@@ -85,18 +85,29 @@ func (c *takeoverChecker) wasQueuedOnStandby(tick gocronTick) bool {
 	})
 }
 
-// wasDroppedOnStandby reports whether the tick was due while the job's previous call waited for the
-// whole limit of WithTakeover. gocron sets no timer meanwhile.
+// wasDroppedOnStandby reports whether the tick was due while the next leader's previous call for the
+// job waited for the whole limit of WithTakeover. gocron sets no timer meanwhile.
 func (c *takeoverChecker) wasDroppedOnStandby(tick gocronTick) bool {
 	return slices.ContainsFunc(c.calls, func(earlier *gocronCall) bool {
 		expired := earlier.err != nil && earlier.answered-earlier.asked >= takeoverLimit
 		due := tick.at - earlier.by.skew
-		return expired && earlier.job == tick.job && earlier.asked < due && due <= earlier.answered
+		wasWaiting := earlier.job == tick.job && earlier.asked < due && due <= earlier.answered
+		return expired && wasWaiting && earlier.by == c.nextLeader(tick)
 	})
 }
 
-// metFormerLeader reports whether a standby has refused the tick, and its last call for that job was
-// a run in an earlier term. The call can then be for an old tick that has waited behind that run.
+// nextLeader returns the replica that has started the first run after a tick was due, or nil.
+func (c *takeoverChecker) nextLeader(tick gocronTick) *gocronReplica {
+	isLater := func(run *gocronCall) bool { return run.answered > tick.at }
+	if i := slices.IndexFunc(c.runs, isLater); i >= 0 {
+		return c.runs[i].by
+	}
+	return nil
+}
+
+// metFormerLeader reports whether the next leader has refused the tick as a standby, and its last
+// call for that job was a run in an earlier term. The call can then be for an old tick that has
+// waited behind that run.
 func (c *takeoverChecker) metFormerLeader(tick gocronTick) bool {
 	return slices.ContainsFunc(c.callsOf[tick], func(call *gocronCall) bool {
 		var last *gocronCall
@@ -105,7 +116,8 @@ func (c *takeoverChecker) metFormerLeader(tick gocronTick) bool {
 				last = other
 			}
 		}
-		if call.led || last == nil || last.err != nil {
+		hadRun := last != nil && last.err == nil
+		if !hadRun || call.led || call.by != c.nextLeader(tick) {
 			return false
 		}
 		return slices.ContainsFunc(c.runs, func(run *gocronCall) bool {
@@ -139,25 +151,30 @@ func (c *takeoverChecker) wasConfirmedTooLate(tick gocronTick) bool {
 	})
 }
 
-// wasUpdated reports whether an Update has canceled a call for the tick, or for the one before.
+// wasUpdated reports whether an Update has canceled a call for the tick, or for one just before.
+// The end of that call moves the new job's timer on, and so does a call that has begun meanwhile.
 func (c *takeoverChecker) wasUpdated(tick gocronTick) bool {
 	return slices.ContainsFunc(c.calls, func(call *gocronCall) bool {
-		near := call.job == tick.job && call.at <= tick.at &&
-			tick.at <= call.answered+c.skew+c.jobs[tick.job].period
-		return near && slices.ContainsFunc(c.updates, func(u gocronTick) bool {
+		isMet := func(u gocronTick) bool {
 			return u.job == tick.job && call.began <= u.at && u.at <= call.answered
-		})
+		}
+		if call.job != tick.job || call.at > tick.at || !slices.ContainsFunc(c.updates, isMet) {
+			return false
+		}
+		end := call.answered
+		for _, next := range c.calls {
+			if next.by == call.by && next.job == call.job && next.began <= call.answered {
+				end = max(end, next.answered)
+			}
+		}
+		return tick.at <= end+c.skew+c.jobs[tick.job].period
 	})
 }
 
 // metBusyLeader reports whether a leader's gocron has fired the tick while runs took up its job's
 // singleton, or all slots. gocron then skips or queues it, as it would without an Elector.
 func (c *takeoverChecker) metBusyLeader(tick gocronTick) bool {
-	var nextLeader *gocronReplica // for a tick between two terms
-	isLater := func(run *gocronCall) bool { return run.answered > tick.at }
-	if i := slices.IndexFunc(c.runs, isLater); i >= 0 {
-		nextLeader = c.runs[i].by
-	}
+	nextLeader := c.nextLeader(tick) // for a tick between two terms
 	busy := make(map[*gocronReplica]uint)
 	for _, run := range c.runs {
 		due := tick.at - run.by.skew
