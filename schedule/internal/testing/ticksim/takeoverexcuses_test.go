@@ -35,8 +35,6 @@ func (c *takeoverChecker) excuseSilence(tick gocronTick) string {
 	switch {
 	case c.wasPaused(tick):
 		return "the leader had called StopJobs, and then called Start"
-	case c.wasPassedByANewLeader(tick):
-		return "a new replica's clock was past it, and that replica led before the others got to it"
 	case c.single:
 	case named:
 		return "the replica that knew of it crashed before its warning"
@@ -48,6 +46,9 @@ func (c *takeoverChecker) excuseSilence(tick gocronTick) string {
 
 // excuseCost excuses a tick that has cost more than the row of its event allows.
 func (c *takeoverChecker) excuseCost(tick gocronTick) string {
+	if why := c.excuseUnseen(tick); why != "" {
+		return why
+	}
 	switch {
 	case c.wasQueuedOnStandby(tick), c.wasDroppedOnStandby(tick):
 		return "it was queued or dropped on a standby, behind a call that waited in vain"
@@ -55,10 +56,8 @@ func (c *takeoverChecker) excuseCost(tick gocronTick) string {
 		return "the nodes confirmed it just after its leader's lease had ended"
 	case c.metFormerLeader(tick):
 		return "the standby had run the job's previous tick as the leader"
-	case c.wasPassedByANewLeader(tick):
-		return "a new replica's clock was past it, and that replica led before the others got to it"
 	}
-	return c.excuseUnseen(tick)
+	return ""
 }
 
 // excuseUnseen excuses a loss that a standby can neither prevent nor see.
@@ -70,6 +69,8 @@ func (c *takeoverChecker) excuseUnseen(tick gocronTick) string {
 		return "it had to wait for a run on the leader"
 	case c.wasInterrupted(tick):
 		return "the leader failed or stopped while it started jobs"
+	case c.wasPassedByANewLeader(tick):
+		return "a new replica's clock was past it, and that replica led before the others got to it"
 	}
 	return ""
 }
