@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// firstWithTable is a query for the position, from 1, of the first of the schemas %s that a user can
-// use and that has a table. It returns 0 if there is none. A rotation of credentials can drop that
-// user, and has_schema_privilege fails for an unknown name. The connection's user then counts.
+// firstWithTable is a query for the position, from 1, of the first of the schemas %s that a user
+// can use and that has a table. It returns 0 if there is none. A rotation of credentials can drop
+// that user, and has_schema_privilege fails for an unknown name. The connection's user then counts.
 const firstWithTable = "SELECT coalesce(min(array_position(ARRAY[%s]::text[], nspname::text)), 0)" +
 	" FROM pg_catalog.pg_namespace n, pg_catalog.pg_class c WHERE n.oid = relnamespace" +
 	" AND has_schema_privilege(coalesce((SELECT rolname FROM pg_catalog.pg_roles" +
@@ -19,9 +19,9 @@ const firstWithTable = "SELECT coalesce(min(array_position(ARRAY[%s]::text[], ns
 // than the known one. Without such a table, it returns known.
 //
 // Suppose that a replica starts at 10:00 with the path "shop, public", and finds another service's
-// table in public. Its migration ends at 10:01, so later replicas find the table in shop. If it kept
-// the first table, each tick would commit in both. It never goes back to a later schema, because a
-// restore can drop the table in shop for a moment.
+// table in public. Its migration ends at 10:01, so later replicas find the table in shop. If it
+// kept the first table, each tick would commit in both. It never goes back to a later schema,
+// because a restore can drop the table in shop for a moment.
 func (s *Store) lookUpEarlier(ctx context.Context, known *place) (*place, error) {
 	if len(known.earlier) == 0 {
 		return known, nil

@@ -7,12 +7,13 @@ import (
 	"github.com/robfig/cron/v3"
 )
 
-// AdaptJob returns the arguments with which a user's gocron follows the calendar. when is the user's
-// definition of s.Schedule. A schedule that keeps gocron's own times gets when, and no option.
+// AdaptJob returns the arguments with which a user's gocron follows the calendar. when is the
+// user's definition of s.Schedule. A schedule that keeps gocron's own times gets when, and no
+// option.
 //
-// In Berlin, gocron by itself leaves out "30 2 * * *" in spring. In autumn it leaves out one tick of
-// an hourly crontab, and a replica that starts at the first 02:45 runs 02:30 again. It also leaves
-// out 03:00 of a daily job whose 02:30 has moved to 03:30.
+// In Berlin, gocron by itself leaves out "30 2 * * *" in spring. In autumn it leaves out one tick
+// of an hourly crontab, and a replica that starts at the first 02:45 runs 02:30 again. It also
+// leaves out 03:00 of a daily job whose 02:30 has moved to 03:30.
 func (s Spec) AdaptJob(
 	when gocron.JobDefinition, now time.Time,
 ) (gocron.JobDefinition, []gocron.JobOption) {

@@ -13,6 +13,6 @@
 //
 // A Scheduler's gocron follows the calendar through [Spec.GocronJob], and a user's gocron through
 // [Spec.AdaptJob]. The scan for missed ticks reads the same calendar through [Spec.PastTimes].
-// [Spec.Description] is the text by which the nodes recognize a schedule. The package reads no clock
-// and sends nothing to the nodes.
+// [Spec.Description] is the text by which the nodes recognize a schedule. The package reads no
+// clock and sends nothing to the nodes.
 package spec

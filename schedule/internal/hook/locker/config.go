@@ -23,7 +23,8 @@ type Config struct {
 // NewConfig returns the Config for a client and the options of a Locker.
 func NewConfig(access backend.Access, grace time.Duration, observer runs.Observer) *Config {
 	return &Config{Access: access, Grace: grace, History: claim.DefaultHistory, Observer: observer,
-		NodeClock: backend.NewNodeClock(access), Running: new(runs.Running), keeper: runs.NewKeeper(access)}
+		NodeClock: backend.NewNodeClock(access), Running: new(runs.Running),
+		keeper: runs.NewKeeper(access)}
 }
 
 // Now returns the time of this machine, which the user's scheduler follows.

@@ -66,8 +66,8 @@ func TestANewLeaderWarnsOfTheTicksThatItsWaitAsAStandbyHasDropped(t *testing.T) 
 	}
 }
 
-// The leader has reached two of five nodes, and crashed. A third node has restarted empty, so it may
-// have had the mark too. The other four still show that leader's lease.
+// The leader has reached two of five nodes, and crashed. A third node has restarted empty, so it
+// may have had the mark too. The other four still show that leader's lease.
 func TestAStandbyWarnsIfOnlyALossOfDataMakesAMarkARun(t *testing.T) {
 	t.Parallel()
 	for restart, warnings := range map[time.Duration]int{tick + 2*s: 1, tick - 2*s: 0} {

@@ -159,7 +159,9 @@ func TestAnUnfiredTickMustBeOneThatGocronWouldHaveFired(t *testing.T) {
 		option func(*fleet) gocron.JobOption
 		want   []time.Duration
 	}{
-		"a later start time": {func(f *fleet) gocron.JobOption { return f.startAt(10 * time.Minute) }, nil},
+		"a later start time": {func(f *fleet) gocron.JobOption {
+			return f.startAt(10 * time.Minute)
+		}, nil},
 		"a daylight saving policy": {func(*fleet) gocron.JobOption {
 			return gocron.WithDaylightSavingsTimePolicy(gocron.DaylightSavingsTimeSkip)
 		}, []time.Duration{5*time.Minute + 6*time.Second}},

@@ -79,8 +79,8 @@ func (s *lockedScheduler) checkMeaning(p *jobPlan, when gocron.JobDefinition) er
 }
 
 // checkName rejects a recurring job that is named after a function literal. That name is
-// main.main.func1 in one build, and main.main.func2 in the next. Both builds then run each tick, and
-// a pause of func1 stops another job.
+// main.main.func1 in one build, and main.main.func2 in the next. Both builds then run each tick,
+// and a pause of func1 stops another job.
 func (p *jobPlan) checkName() error {
 	if p.Local || p.isOneTime() || !p.hasLiteralName() {
 		return nil

@@ -36,7 +36,9 @@ func (s ElectionState) Answered() bool { return s.answers() > s.Lease.Nodes/2 }
 
 // Exists reports whether a majority has answered, and any node has the lease or its fencing
 // counter.
-func (s ElectionState) Exists() bool { return s.Answered() && (s.Lease.Votes > 0 || s.Lease.Token > 0) }
+func (s ElectionState) Exists() bool {
+	return s.Answered() && (s.Lease.Votes > 0 || s.Lease.Token > 0)
+}
 
 // IsVacant reports whether no replica can have a majority, even with the nodes that have not
 // answered.

@@ -86,8 +86,8 @@ func (c *takeoverChecker) wasQueuedOnStandby(tick gocronTick) bool {
 	})
 }
 
-// wasDroppedOnStandby reports whether the tick was due while the next leader's previous call for the
-// job waited for the whole limit of WithTakeover. gocron sets no timer meanwhile.
+// wasDroppedOnStandby reports whether the tick was due while the next leader's previous call for
+// the job waited for the whole limit of WithTakeover. gocron sets no timer meanwhile.
 func (c *takeoverChecker) wasDroppedOnStandby(tick gocronTick) bool {
 	return slices.ContainsFunc(c.calls, func(earlier *gocronCall) bool {
 		expired := earlier.err != nil && earlier.answered-earlier.asked >= takeoverLimit

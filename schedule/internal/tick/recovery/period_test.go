@@ -134,8 +134,9 @@ func TestFailedCommitIsNotRecoveredIfItsPeriodHasRunWithAnotherOffset(t *testing
 		moved []script.Tick // on the third node
 		want  string
 	}{
-		"the moved tick has a result":    {onlyResult("01:00:29", ".s29.c", script.OutcomeOK), "closed"},
-		"it was reported as lost":        {onlyResult("01:00:29", ".s29.c", script.OutcomeLost), "closed"},
+		"the moved tick has a result": {onlyResult("01:00:29", ".s29.c", script.OutcomeOK), "closed"},
+		"it was reported as lost": {
+			onlyResult("01:00:29", ".s29.c", script.OutcomeLost), "closed"},
 		"its commit may have failed too": {committed("01:00:29", ".s29.c"), "open"},
 		"another period has a result":    {onlyResult("01:00:29", ".s0.c", script.OutcomeOK), "open"},
 	} {
