@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 )
 
 // A story is what happens to a database with one replica, which has started at minute 0.
@@ -304,6 +306,7 @@ func TestRemovedPausedTicksHideNoWaitingTick(t *testing.T) {
 // ticks push them out, also if a much newer tick waits for its catch-up run.
 func TestPausedTicksHideNoOlderRemovedTick(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	for name, edited := range map[string]string{
 		"the edit keeps no past tick":      "0 9 * * *",
 		"the edit keeps the tick of 02:15": "15 2 * * *",

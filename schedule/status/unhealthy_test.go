@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
@@ -29,6 +30,9 @@ func TestANewReplicaSeesThatAJobNeverSucceeds(t *testing.T) {
 		"behind more runs than shown": {minutely, 50 * time.Minute, allow},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if c.crontab != minutely {
+				long.Test(t)
+			}
 			inBubble(t, func(f *fixture) {
 				a := f.replica("web-1")
 				a.add("sync", c.crontab, takes(c.takes, errTimeout), c.option)
