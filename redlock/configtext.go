@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // String shows the fields that are set, without passwords. A struct that embeds a Config inherits

@@ -2,9 +2,9 @@ package redlock
 
 import (
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/sealed"
-	"github.com/quorumlock/quorumlock/internal/wiring"
+	"github.com/quorumlock/quorumlock/internal/sealed/wiring"
 )
 
 // sealedWiring is embedded in Config. The alias keeps the field unexported.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/sealed/wiring"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/internal/wiring"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 

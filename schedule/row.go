@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/database/source"
 	"github.com/quorumlock/quorumlock/schedule/internal/operator/operate"

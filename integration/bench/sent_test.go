@@ -20,7 +20,7 @@ var computeOnly = []string{"pruned.lua", "brief.lua"}
 // and not while commands are counted.
 func TestScriptsDoNotCallClientCommands(t *testing.T) {
 	t.Parallel()
-	scripts, err := filepath.Glob("../../internal/script/*.lua")
+	scripts, err := filepath.Glob("../../internal/protocol/script/*.lua")
 	if err != nil || len(scripts) < 10 {
 		t.Fatalf("scripts: got %q, %v", scripts, err)
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/nodeplan"
+	"github.com/quorumlock/quorumlock/internal/nodes/nodeplan"
 	"github.com/quorumlock/quorumlock/internal/testing/loopback"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"

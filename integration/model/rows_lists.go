@@ -22,7 +22,7 @@ func listsRows() []Row {
 	return slices.Concat(plannedRows(), listRuleRows(), unplannedRows(), warningRows())
 }
 
-// plannedRows checks the plans of internal/nodeplan.
+// plannedRows checks the plans of internal/nodes/nodeplan.
 func plannedRows() []Row {
 	every := func(changes func() []lists.Change, restarts bool) lists.Config {
 		return lists.Config{Changes: changes, Restarts: restarts, Silent: true,

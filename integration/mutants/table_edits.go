@@ -24,7 +24,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a deletion is not stored",
 		Rule:    "the ticks of a deleted row do not come back",
-		File:    "internal/script/announce.lua",
+		File:    "internal/protocol/script/announce.lua",
 		Old:     "~= 'stopped' then stop(hash, stored) end",
 		New:     "~= 'stopped' then end",
 		Package: "./schedule",
@@ -33,7 +33,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a claim ignores other offsets",
 		Rule:    "a period runs once, whatever its offset",
-		File:    "internal/script/claim.lua",
+		File:    "internal/protocol/script/claim.lua",
 		Old:     "return found",
 		New:     "return false",
 		Package: "./schedule",
@@ -51,7 +51,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a claim knows only described offsets",
 		Rule:    "a period runs once, whatever its description",
-		File:    "internal/script/claim.lua",
+		File:    "internal/protocol/script/claim.lua",
 		Old:     "offsets[offset] or 'listed'",
 		New:     "offsets[offset]",
 		Package: "./schedule",
@@ -78,7 +78,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a new offset unlists the others",
 		Rule:    "an offset is listed while a record has it",
-		File:    "internal/script/offsets.lua",
+		File:    "internal/protocol/script/offsets.lua",
 		Old:     "isNew and listed or storedOffsets(hash)",
 		New:     "' '",
 		Package: "./schedule",
@@ -109,7 +109,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a restart forgets how old the data is",
 		Rule:    "a row that the nodes never knew is run or reported",
-		File:    "internal/ledger/schedule.go",
+		File:    "internal/jobs/ledger/schedule.go",
 		Old:     "if j.KeptSince > 0 {",
 		New:     "if false {",
 		Package: "./schedule",
@@ -154,7 +154,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a later run hides a missed tick",
 		Rule:    "a tick that most nodes never had was not handled",
-		File:    "internal/ledger/restart.go",
+		File:    "internal/jobs/ledger/restart.go",
 		Old:     "lacking++",
 		New:     "lacking = 0",
 		Package: "./schedule",

@@ -5,7 +5,7 @@ var electorMutants = []Mutant{
 	{
 		Name:    "a new leader compares only the capped mark",
 		Rule:    "a leader's tick is newer than the previous leader's own clock",
-		File:    "internal/script/confirm.lua",
+		File:    "internal/protocol/script/confirm.lua",
 		Old:     "prior = math.max(mark, asked)",
 		New:     "prior = mark",
 		Package: "./schedule/internal/hook/elector",
@@ -14,7 +14,7 @@ var electorMutants = []Mutant{
 	{
 		Name:    "a new leader trusts any clock",
 		Rule:    "a clock that is far ahead does not stop the next leader",
-		File:    "internal/script/confirm.lua",
+		File:    "internal/protocol/script/confirm.lua",
 		Old:     "asked > mark + tonumber(ARGV[5])",
 		New:     "false",
 		Package: "./schedule/internal/hook/elector",

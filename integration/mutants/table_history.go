@@ -15,7 +15,7 @@ var historyMutants = []Mutant{
 	{
 		Name:    "porcupine: release without owner check",
 		Rule:    "only the owner releases a lock",
-		File:    "internal/script/release.lua",
+		File:    "internal/protocol/script/release.lua",
 		Old:     "if holder ~= owner then",
 		New:     "if holder == '' then",
 		Package: "./integration",
@@ -33,7 +33,7 @@ var historyMutants = []Mutant{
 	{
 		Name: "porcupine: repaired keys counted",
 		Rule: "a key that an extend has just set is no vote",
-		File: "internal/script/extend.lua",
+		File: "internal/protocol/script/extend.lua",
 		Old:  "if not holder then\n    return '0', ''",
 		New: "if not holder then\n    redis.call('SET', lock, owner, 'PX', ttl)\n" +
 			"    return '+', ''",

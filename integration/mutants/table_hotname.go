@@ -50,7 +50,7 @@ var hotNameMutants = []Mutant{
 	{
 		Name:    "hot name: each extend has its own round trip",
 		Rule:    "adjacent requests that commute share a batch",
-		File:    "internal/member/batch.go",
+		File:    "internal/nodes/member/batch.go",
 		Old:     "b.addCommuting(r.next)",
 		New:     "b.addCommuting(nil)",
 		Package: "./redlock",
@@ -59,7 +59,7 @@ var hotNameMutants = []Mutant{
 	{
 		Name:    "hot name: an inspect overtakes a release",
 		Rule:    "no request overtakes an acquire or a release",
-		File:    "internal/member/batch.go",
+		File:    "internal/nodes/member/batch.go",
 		Old:     "if r.answered || r.read {",
 		New:     "if r.answered || r.read || !r.command.Script.Commutes() {",
 		Package: "./redlock",

@@ -5,7 +5,7 @@ var jumpMutants = []Mutant{
 	{
 		Name:    "jump: the client goes on at once",
 		Rule:    "a client that sees most clocks jump waits for the holders whose keys ended early",
-		File:    "internal/guard/clockwatch.go",
+		File:    "internal/nodes/guard/clockwatch.go",
 		Old:     "g.clock.addJump(j)",
 		New:     "_ = g",
 		Package: "./redlock",
@@ -14,7 +14,7 @@ var jumpMutants = []Mutant{
 	{
 		Name:    "jump: the part that passed for slewing is ignored",
 		Rule:    "the wait covers the whole jump",
-		File:    "internal/guard/jump.go",
+		File:    "internal/nodes/guard/jump.go",
 		Old:     "unexplained+j.slew",
 		New:     "unexplained",
 		Package: "./redlock",
@@ -23,7 +23,7 @@ var jumpMutants = []Mutant{
 	{
 		Name:    "jump: the local wall clock explains nothing",
 		Rule:    "a machine that was paused goes on once its clock shows the pause",
-		File:    "internal/guard/jump.go",
+		File:    "internal/nodes/guard/jump.go",
 		Old:     "j.step - max(wallShift, 0)",
 		New:     "j.step - 0*wallShift",
 		Package: "./redlock",
@@ -32,7 +32,7 @@ var jumpMutants = []Mutant{
 	{
 		Name:    "jump: a later one replaces the wait",
 		Rule:    "the longest wait counts",
-		File:    "internal/guard/nodeclock.go",
+		File:    "internal/nodes/guard/nodeclock.go",
 		Old:     "c.jumpLeft(j, now) > c.jumpLeft(c.jump, now)",
 		New:     "c.jumpLeft(j, now) > 0",
 		Package: "./redlock",

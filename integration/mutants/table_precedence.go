@@ -14,7 +14,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: no time for a slower node",
 		Rule:    "the only shared node may be the slowest",
-		File:    "internal/nodelist/gate.go",
+		File:    "internal/nodes/nodelist/gate.go",
 		Old:     "w.openIfListGrants(w.parse(began, answers))",
 		New:     "w.openUnconfirmed(w.parse(began, answers))",
 		Package: "./redlock",
@@ -23,7 +23,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a replica waits for a silent node",
 		Rule:    "a client whose list is granting does not wait for a minority",
-		File:    "internal/nodelist/gate.go",
+		File:    "internal/nodes/nodelist/gate.go",
 		Old:     "r.compareAll()); s.grants() {",
 		New:     "r.compareAll()); s.grants() && false {",
 		Package: "./redlock",
@@ -32,7 +32,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: two reads outlast a try",
 		Rule:    "a lone client's only try succeeds beside a silent node",
-		File:    "internal/nodelist/gate.go",
+		File:    "internal/nodes/nodelist/gate.go",
 		Old:     "time.Since(began) >= w.nodes.RequestTimeout()",
 		New:     "false",
 		Package: "./redlock",
@@ -41,7 +41,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a second read alone lets locks pass",
 		Rule:    "a check that has compared no lists has no result",
-		File:    "internal/nodelist/check.go",
+		File:    "internal/nodes/nodelist/check.go",
 		Old:     "w.setStanding(first, s)",
 		New:     "w.setStanding(r, s)",
 		Package: "./redlock",
@@ -50,7 +50,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a node that has just returned is not asked",
 		Rule:    "the only shared node may be the last whose circuit breaker closes",
-		File:    "internal/member/aside.go",
+		File:    "internal/nodes/member/aside.go",
 		Old:     "g.Len()-len(failures) >= g.Quorum()",
 		New:     "false",
 		Package: "./redlock",
@@ -59,7 +59,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a claim is not confirmed",
 		Rule:    "of two lists that start together, one waits",
-		File:    "internal/nodelist/check.go",
+		File:    "internal/nodes/nodelist/check.go",
 		Old:     "s = r.confirm(s, latest)",
 		New:     "s = r.confirm(s, latest[:0])",
 		Package: "./redlock",
@@ -86,7 +86,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: Close passes an unchecked list",
 		Rule:    "a closed client wins no claim that still waited for the lists",
-		File:    "internal/nodelist/gate.go",
+		File:    "internal/nodes/nodelist/gate.go",
 		Old:     " || w.nodes.IsStopped()",
 		New:     "",
 		Package: "./schedule/internal/nodes/jobstore",
@@ -104,7 +104,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: no quarantine after the wait",
 		Rule:    "the nodes of a later list lack the earlier list's ticks and locks",
-		File:    "internal/nodelist/check.go",
+		File:    "internal/nodes/nodelist/check.go",
 		Old:     "resumes := s.claims && inherited.waits()",
 		New:     "resumes := false",
 		Package: "./redlock",
@@ -113,7 +113,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: the quarantine hits nodes in use",
 		Rule:    "a client that resumes pauses no other list",
-		File:    "internal/nodelist/standing.go",
+		File:    "internal/nodes/nodelist/standing.go",
 		Old:     "unused &^= l.SharedNodes",
 		New:     "unused &^= 0",
 		Package: "./redlock",
@@ -122,7 +122,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: the wait ends with the record",
 		Rule:    "a restart of the shared node does not end the wait",
-		File:    "internal/nodelist/standing.go",
+		File:    "internal/nodes/nodelist/standing.go",
 		Old:     "s.until.After(r.began) || ",
 		New:     "",
 		Package: "./redlock",
@@ -131,7 +131,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a new client forgets the wait",
 		Rule:    "a list goes on waiting while its clients are replaced",
-		File:    "internal/nodelist/standing.go",
+		File:    "internal/nodes/nodelist/standing.go",
 		Old:     "until.After(s.until) {",
 		New:     "until.After(s.until) && false {",
 		Package: "./redlock",
@@ -140,7 +140,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a suspect list stops nobody",
 		Rule:    "a new client does not wait for proof that the other list is alive",
-		File:    "internal/nodelist/standing.go",
+		File:    "internal/nodes/nodelist/standing.go",
 		Old:     "(s.grants() && !l.Unsafe)",
 		New:     "!l.Unsafe",
 		Package: "./redlock",
@@ -149,7 +149,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a restarted node counts as another",
 		Rule:    "equal lists are never refused",
-		File:    "internal/nodelist/list.go",
+		File:    "internal/nodes/nodelist/list.go",
 		Old:     "(l.respelled || slices.Contains(l.Addrs, own.addr))",
 		New:     "slices.Contains(l.Addrs, own.addr)",
 		Package: "./redlock",
@@ -158,7 +158,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a rank outlasts any absence",
 		Rule:    "a replica that returns after a change does not stop the service",
-		File:    "internal/nodelist/check.go",
+		File:    "internal/nodes/nodelist/check.go",
 		Old:     "lapsed := now.Sub(w.repliedAt) > listLifetime",
 		New:     "lapsed := false",
 		Package: "./redlock",
@@ -167,7 +167,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a record ages between checks",
 		Rule:    "a list keeps its rank through a stop of 20 s",
-		File:    "internal/nodelist/watch.go",
+		File:    "internal/nodes/nodelist/watch.go",
 		Old:     "w.checkWithin(listInterval - w.nodes.Timestamp(time.Now())%listInterval",
 		New:     "w.checkWithin(2*listInterval - w.nodes.Timestamp(time.Now())%listInterval",
 		Package: "./redlock",
@@ -176,7 +176,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: an outage ends the wait",
 		Rule:    "a record that expires in an outage does not show that its list has gone",
-		File:    "internal/nodelist/check.go",
+		File:    "internal/nodes/nodelist/check.go",
 		Old:     "w.wasCutOff() || ",
 		New:     "",
 		Package: "./redlock",
@@ -185,7 +185,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: an outage costs the service its rank",
 		Rule:    "a list that resumed while the shared nodes were down stays the later one",
-		File:    "internal/nodelist/standing.go",
+		File:    "internal/nodes/nodelist/standing.go",
 		Old:     "return standing{since: s.former}",
 		New:     "return s",
 		Package: "./redlock",
@@ -194,7 +194,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a replica that was away regains its rank",
 		Rule:    "only an outage of the shared nodes restores a rank",
-		File:    "internal/nodelist/standing.go",
+		File:    "internal/nodes/nodelist/standing.go",
 		Old:     "l.SharedNodes&inUse == 0",
 		New:     "l.SharedNodes&inUse >= 0",
 		Package: "./redlock",
@@ -203,7 +203,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: an earlier release stops the service",
 		Rule:    "a list without a rank stops only a list that does not grant yet",
-		File:    "internal/nodelist/standing.go",
+		File:    "internal/nodes/nodelist/standing.go",
 		Old:     "return !s.claims && !s.grants() //",
 		New:     "return true //",
 		Package: "./redlock",
@@ -212,7 +212,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a record without databases is another list",
 		Rule:    "an upgrade keeps its rank while a node is down",
-		File:    "internal/nodelist/standing.go",
+		File:    "internal/nodes/nodelist/standing.go",
 		Old:     " || r.hasServersOf(l)",
 		New:     "",
 		Package: "./redlock",
@@ -221,7 +221,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: one node keeps a rank alive",
 		Rule:    "a rank lapses without a majority",
-		File:    "internal/nodelist/check.go",
+		File:    "internal/nodes/nodelist/check.go",
 		Old:     "if r.majorityReplied() {\n\t\tw.repliedAt",
 		New:     "if r.replies > 0 {\n\t\tw.repliedAt",
 		Package: "./redlock",
@@ -230,7 +230,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a record on a shared node is stranded",
 		Rule:    "both lists read their order on the nodes that they share",
-		File:    "internal/nodelist/standing.go",
+		File:    "internal/nodes/nodelist/standing.go",
 		Old:     "other.SharedNodes&recorded == 0",
 		New:     "recorded != 0",
 		Package: "./redlock",
@@ -239,7 +239,7 @@ var precedenceMutants = []Mutant{
 	{
 		Name:    "later list: a stranded record passes on its rank",
 		Rule:    "a replica that returns with a replaced node does not stop the service",
-		File:    "internal/nodelist/standing.go",
+		File:    "internal/nodes/nodelist/standing.go",
 		Old:     " || r.isStranded(l, all)",
 		New:     "",
 		Package: "./redlock",

@@ -5,7 +5,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a grant ignores the spare",
 		Rule:    "an evicted lock is not free",
-		File:    "internal/script/spare.lua",
+		File:    "internal/protocol/script/spare.lua",
 		Old:     "if owner and call('EXISTS', lock) == 0 then",
 		New:     "if false then",
 		Package: "./redlock",
@@ -14,7 +14,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: the spare replaces any key",
 		Rule:    "a spare leaves the key of another owner",
-		File:    "internal/script/spare.lua",
+		File:    "internal/protocol/script/spare.lua",
 		Old:     " and call('EXISTS', lock) == 0",
 		New:     "",
 		Package: "./internal/testing/nodetest",
@@ -23,7 +23,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a spare never expires",
 		Rule:    "a crashed holder blocks a name for one TTL",
-		File:    "internal/script/spare.lua",
+		File:    "internal/protocol/script/spare.lua",
 		Old:     "left >= 0 and value",
 		New:     "value",
 		Package: "./internal/testing/nodetest",
@@ -32,7 +32,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a full node keeps an evicted key away",
 		Rule:    "a node at maxmemory renews an evicted lock",
-		File:    "internal/script/spare.lua",
+		File:    "internal/protocol/script/spare.lua",
 		Old:     "call('HDEL', node, '')",
 		New:     "",
 		Package: "./internal/testing/nodetest",
@@ -41,7 +41,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a renewal leaves the spare",
 		Rule:    "the spare lasts as long as the key",
-		File:    "internal/script/extend.lua",
+		File:    "internal/protocol/script/extend.lua",
 		Old:     "spares.write(lock, owner, ttl)",
 		New:     "",
 		Package: "./internal/testing/nodetest",
@@ -50,7 +50,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a repeated acquire leaves the spare",
 		Rule:    "the spare lasts as long as the key",
-		File:    "internal/script/acquire.lua",
+		File:    "internal/protocol/script/acquire.lua",
 		Old:     "spares.write(lock, owner, ttl)",
 		New:     "",
 		Package: "./internal/testing/nodetest",
@@ -59,7 +59,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a late acquire shortens the spare",
 		Rule:    "a late copy never shortens a spare",
-		File:    "internal/script/acquire.lua",
+		File:    "internal/protocol/script/acquire.lua",
 		Old:     "life = left",
 		New:     "",
 		Package: "./internal/testing/nodetest",
@@ -68,7 +68,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a swap leaves the spare",
 		Rule:    "a used handle does not return with an eviction",
-		File:    "internal/script/swap.lua",
+		File:    "internal/protocol/script/swap.lua",
 		Old:     "spares.write(KEYS[1], owner, left)",
 		New:     "",
 		Package: "./internal/testing/nodetest",
@@ -77,7 +77,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a release leaves the spare",
 		Rule:    "a released lock is free",
-		File:    "internal/script/release.lua",
+		File:    "internal/protocol/script/release.lua",
 		Old:     "spares.delete(lock)",
 		New:     "",
 		Package: "./internal/testing/nodetest",
@@ -86,7 +86,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a minimum hold leaves the spare",
 		Rule:    "a name is free after its minimum hold",
-		File:    "internal/script/release.lua",
+		File:    "internal/protocol/script/release.lua",
 		Old:     "spares.write(lock, owner, minHold)",
 		New:     "",
 		Package: "./internal/testing/nodetest",
@@ -95,7 +95,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a renewal ignores the spare",
 		Rule:    "a lock outlasts an eviction",
-		File:    "internal/script/extend.lua",
+		File:    "internal/protocol/script/extend.lua",
 		Old:     " or spares and spares.restore(lock)",
 		New:     "",
 		Package: "./internal/testing/nodetest",
@@ -104,7 +104,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a grant ignores the top",
 		Rule:    "a token exceeds an evicted counter",
-		File:    "internal/script/acquire.lua",
+		File:    "internal/protocol/script/acquire.lua",
 		Old:     "counter or top",
 		New:     "counter",
 		Package: "./internal/testing/nodetest",
@@ -113,7 +113,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a grant lowers the top",
 		Rule:    "a top covers all names of its group",
-		File:    "internal/script/acquire.lua",
+		File:    "internal/protocol/script/acquire.lua",
 		Old:     "top and exceeds(top, token) and top or token",
 		New:     "token",
 		Package: "./internal/testing/nodetest",
@@ -122,7 +122,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a top from a wrong clock stays",
 		Rule:    "a wrong clock does not keep tokens ahead for ever",
-		File:    "internal/script/acquire.lua",
+		File:    "internal/protocol/script/acquire.lua",
 		Old:     "then top = false end",
 		New:     "then end",
 		Package: "./internal/testing/nodetest",
@@ -131,7 +131,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a raise leaves the top",
 		Rule:    "a token exceeds an evicted counter that was raised",
-		File:    "internal/script/raise.lua",
+		File:    "internal/protocol/script/raise.lua",
 		Old:     "spares.raiseTop(KEYS[1], ARGV[2])",
 		New:     "",
 		Package: "./internal/testing/nodetest",
@@ -140,7 +140,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a leader's last tick has none",
 		Rule:    "a new leader does not repeat an evicted tick",
-		File:    "internal/script/confirm.lua",
+		File:    "internal/protocol/script/confirm.lua",
 		Old:     "spares.read(KEYS[2])",
 		New:     "false",
 		Package: "./internal/testing/nodetest",
@@ -149,7 +149,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a result leaves no mark",
 		Rule:    "an evicted result allows no further attempt",
-		File:    "internal/script/result.lua",
+		File:    "internal/protocol/script/result.lua",
 		Old:     "raiseMark(mark, tick, ARGV[5])",
 		New:     "",
 		Package: "./internal/testing/nodetest",
@@ -158,7 +158,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a pause keeps its TTL",
 		Rule:    "the volatile policies keep a pause",
-		File:    "internal/script/control.lua",
+		File:    "internal/protocol/script/control.lua",
 		Old:     "if spares and (",
 		New:     "if false and (",
 		Package: "./internal/testing/nodetest",
@@ -167,7 +167,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: the sweep deletes live ones",
 		Rule:    "a sweep leaves the spare of a held lock",
-		File:    "internal/script/sweep.lua",
+		File:    "internal/protocol/script/sweep.lua",
 		Old:     "tonumber(string.match(spare, '^%d+')) < now",
 		New:     "true",
 		Package: "./internal/testing/nodetest",
@@ -176,7 +176,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: no sweep",
 		Rule:    "expired spares do not fill a node",
-		File:    "internal/guard/spares.go",
+		File:    "internal/nodes/guard/spares.go",
 		Old:     "g.settings.ReadOnly || !g.info",
 		New:     "true || !g.info",
 		Package: "./redlock",
@@ -185,7 +185,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a new client ignores them",
 		Rule:    "a client sees spares before its first INFO",
-		File:    "internal/guard/spares.go",
+		File:    "internal/nodes/guard/spares.go",
 		Old:     "w.mayEvict || !w.described",
 		New:     "w.mayEvict",
 		Package: "./redlock",
@@ -194,7 +194,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a failed INFO means noeviction",
 		Rule:    "a client that could not read the policy keeps spares",
-		File:    "internal/guard/spares.go",
+		File:    "internal/nodes/guard/spares.go",
 		Old:     "!w.described && err != nil",
 		New:     "false && err != nil",
 		Package: "./redlock",
@@ -203,7 +203,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a swap without spares leaves one",
 		Rule:    "a used handle does not return from its spare",
-		File:    "internal/script/swap.lua",
+		File:    "internal/protocol/script/swap.lua",
 		Old:     "redis.pcall('HDEL', KEYS[3], 'spare:' .. KEYS[1])",
 		New:     "",
 		Package: "./internal/testing/nodetest",
@@ -212,7 +212,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: noeviction ends them at once",
 		Rule:    "a release deletes its spare after a change of the policy",
-		File:    "internal/guard/spares.go",
+		File:    "internal/nodes/guard/spares.go",
 		Old:     "w.mayEvict || details.MayEvict",
 		New:     "details.MayEvict",
 		Package: "./redlock",
@@ -221,7 +221,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: the lists keep their TTL",
 		Rule:    "an eviction hides no earlier list of nodes",
-		File:    "internal/script/lists.lua",
+		File:    "internal/protocol/script/lists.lua",
 		Old:     "if mayBeEvicted and",
 		New:     "if false and",
 		Package: "./redlock",
@@ -230,7 +230,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a name without a TTL stays",
 		Rule:    "an unused node forgets its name",
-		File:    "internal/script/lists.lua",
+		File:    "internal/protocol/script/lists.lua",
 		Old:     " or hasLapsed()",
 		New:     "",
 		Package: "./redlock",
@@ -239,7 +239,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: no sweep without the restart guard",
 		Rule:    "a client without health checks deletes expired spares too",
-		File:    "internal/member/member.go",
+		File:    "internal/nodes/member/member.go",
 		Old:     "err == nil && !m.settings.Guard",
 		New:     "false",
 		Package: "./redlock",

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 )
 
 var statusMeanings = [...]string{

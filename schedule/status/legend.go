@@ -1,6 +1,6 @@
 package status
 
-import "github.com/quorumlock/quorumlock/internal/ledger"
+import "github.com/quorumlock/quorumlock/internal/jobs/ledger"
 
 // A legend is the set of statuses that the bars of a page show.
 type legend map[ledger.Word]bool

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/quorumlock/quorumlock/internal/nodelist"
+	"github.com/quorumlock/quorumlock/internal/nodes/nodelist"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 

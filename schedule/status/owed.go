@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/operator/timeline"
 	"github.com/quorumlock/quorumlock/schedule/status/internal/command"
 )

@@ -3,7 +3,7 @@ package status
 import (
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 )
 
 const setbackHeadline = "The nodes' clocks were set back"

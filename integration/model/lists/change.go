@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumlock/quorumlock/internal/nodeplan"
+	"github.com/quorumlock/quorumlock/internal/nodes/nodeplan"
 )
 
 // A set holds nodes. Bit 0 is node A.

@@ -1,5 +1,5 @@
 // Package lists models a change of the list of nodes while clients keep running. An operator
-// follows a plan of internal/nodeplan: rolling deploys, with actions between them. Each deploy may
+// follows a plan of internal/nodes/nodeplan: rolling deploys, with actions between them. Each deploy may
 // be rolled back and forth until the next one begins.
 //
 // At any moment, a client with any running list writes to any majority of that list. The write is a

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/quorumlock/quorumlock/internal/nodeplan"
+	"github.com/quorumlock/quorumlock/internal/nodes/nodeplan"
 )
 
 // After a rollback, docs/changing-nodes.md has the operator empty the nodes that the deploy

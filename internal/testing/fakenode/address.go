@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // An Address is a link that a client treats as a real server behind a plain address. The client's

@@ -1,6 +1,6 @@
 package fakenode
 
-import "github.com/quorumlock/quorumlock/internal/redisnode"
+import "github.com/quorumlock/quorumlock/internal/redis/redisnode"
 
 // Connected wraps links so that a client treats them as real servers. The client then does all its
 // background work, such as health checks and polls, which it leaves out on in-memory nodes. That

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // A Pool is a client whose connections can lead to different servers, as after a failover.

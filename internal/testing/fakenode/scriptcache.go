@@ -3,7 +3,7 @@ package fakenode
 import (
 	"context"
 
-	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 const errNoScript = replyError("NOSCRIPT No matching script. Please use EVAL.")

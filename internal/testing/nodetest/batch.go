@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/redisnode"
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 var batchCases = []testCase{

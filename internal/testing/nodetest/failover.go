@@ -3,7 +3,7 @@ package nodetest
 import (
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // promoted is the Redis replica of identityB, after its promotion.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // A counterCase checks the fencing counter after a grant. The counter must be

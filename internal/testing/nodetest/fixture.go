@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/redisnode"
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // timeout is how long to wait for something that should happen at once.

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/redisnode"
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // identityA and identityB are replication IDs. The scripts only compare them.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumlock/quorumlock/internal/redisnode"
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // jobListCases test the paging of jobs.lua.

@@ -3,7 +3,7 @@ package nodetest
 import (
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // keepCases test when admit.lua lets a new identity take over ql:node without a quarantine.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/redisnode"
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // CommitState returns the command for commit.lua with an explicit state. ticks holds scheduled

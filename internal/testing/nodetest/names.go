@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // names are lock names with characters that a client, the protocol or a script could get wrong.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // prunedCases test pruned.lua, hold.lua and unrecorded.lua.

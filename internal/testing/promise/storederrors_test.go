@@ -3,7 +3,7 @@ package promise_test
 import (
 	"testing"
 
-	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 )
 
 // Released replicas store these texts, and decide by them how a run has ended.

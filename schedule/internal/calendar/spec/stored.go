@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // A Stored is a schedule as a client without the job knows it: from its description on the nodes.

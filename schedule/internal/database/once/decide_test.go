@@ -6,7 +6,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 )

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 )
 
 // This file keeps a replica from claiming ticks while it cannot write to the database, as when it

@@ -10,7 +10,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
-	"github.com/quorumlock/quorumlock/internal/member"
+	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/internal/notify"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/runs"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/backend"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/hook/locker"
 	"github.com/quorumlock/quorumlock/schedule/internal/operator/operate"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"

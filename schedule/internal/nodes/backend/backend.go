@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/diagnosis"
-	"github.com/quorumlock/quorumlock/internal/member"
-	"github.com/quorumlock/quorumlock/internal/nodelist"
+	"github.com/quorumlock/quorumlock/internal/nodes/member"
+	"github.com/quorumlock/quorumlock/internal/nodes/nodelist"
+	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"

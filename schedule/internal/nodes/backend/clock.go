@@ -8,7 +8,7 @@ import (
 	"github.com/jonboulle/clockwork"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/member"
+	"github.com/quorumlock/quorumlock/internal/nodes/member"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/internal/script"
 )
 
 // ErrRunCanceled is the cause of a canceled run. Package schedule exports and documents it.

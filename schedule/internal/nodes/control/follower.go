@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/command"
-	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
+	"github.com/quorumlock/quorumlock/internal/protocol/command"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/backend"
 )
 

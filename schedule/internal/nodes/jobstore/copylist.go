@@ -6,8 +6,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/quorumlock/quorumlock/internal/member"
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/nodes/member"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 

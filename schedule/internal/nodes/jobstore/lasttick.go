@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/round"
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/nodes/round"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // A LastTick is one node's state of an election. Times count from the Unix epoch, and are 0 if they

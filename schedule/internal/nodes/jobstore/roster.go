@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/command"
-	"github.com/quorumlock/quorumlock/internal/member"
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/nodes/member"
+	"github.com/quorumlock/quorumlock/internal/protocol/command"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // JoinRoster lists a replica on every node for lifetime, with the summary of its jobs. It returns

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/guard"
-	"github.com/quorumlock/quorumlock/internal/member"
-	"github.com/quorumlock/quorumlock/internal/round"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/nodes/member"
+	"github.com/quorumlock/quorumlock/internal/nodes/round"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
-	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 )
 

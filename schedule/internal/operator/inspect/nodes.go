@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/guard"
-	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // RefreshJob is like RefreshLocal for one of this replica's jobs, and leaves the others as they

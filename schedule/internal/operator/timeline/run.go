@@ -3,7 +3,7 @@ package timeline
 import (
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 )
 
 // HasEnded reports whether the result of a tick's run is recorded, including its duration.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 )
 
 func TestLateTickThatMeetsARunIsNotSkipped(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/member"
+	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
 )

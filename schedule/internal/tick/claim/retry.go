@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/member"
+	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/quorum"
 )

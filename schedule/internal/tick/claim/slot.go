@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
-	"github.com/quorumlock/quorumlock/internal/ledger"
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"

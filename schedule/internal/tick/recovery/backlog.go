@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
 )
 

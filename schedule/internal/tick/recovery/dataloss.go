@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/ledger"
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // With CatchUp.AfterLoss, a tick may start again although most nodes have lost their data for it.

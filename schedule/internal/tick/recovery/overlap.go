@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/command"
-	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
+	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/control"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )

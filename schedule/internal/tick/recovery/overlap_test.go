@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/command"
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/command"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 var overlapFor20m = options{overlap: true, maxRunTime: 20 * time.Minute}

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/ledger"
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )

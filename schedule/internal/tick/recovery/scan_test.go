@@ -6,7 +6,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/internal/guard"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard"
 )
 
 // A replica starts at 00:59:55, and the quarantine of the nodes costs it the tick of 01:00.

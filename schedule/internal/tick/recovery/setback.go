@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 )
 
 // setbackLogInterval is the time between two warnings, because a setback can last for days.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/ledger"
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // An unfiredTick is a tick that was due just before the user's gocron set the job's timer. If all

@@ -3,7 +3,7 @@ package recovery
 import (
 	"testing"
 
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // No timer has fired 02:00, and the record of 01:00 has left the history. Only a manual run between

@@ -3,7 +3,7 @@ package runs
 import (
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 )
 

@@ -1,0 +1,59 @@
+package command
+
+import (
+	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+)
+
+// PollControls returns the command that reads the stamp of the control records.
+func (b *Builder) PollControls() *redisnode.Command { return b.control("poll") }
+
+// GetControls returns the command that reads the given control records; no keys means all.
+func (b *Builder) GetControls(keys []script.ControlKey) *redisnode.Command {
+	c := b.control("get")
+	for _, key := range keys {
+		c.Own = append(c.Own, key.Field())
+	}
+	return c
+}
+
+// GetChanges returns the command that reads the control records that were written since a stamp.
+func (b *Builder) GetChanges(stamp int64) *redisnode.Command {
+	c := b.control("since")
+	c.Own = append(c.Own, stamp)
+	return c
+}
+
+// PutControls returns the command that writes control records.
+func (b *Builder) PutControls(records []script.Control) *redisnode.Command {
+	return withRecords(b.control("put"), records)
+}
+
+// CopyControls is like PutControls, for records that other nodes have taken.
+func (b *Builder) CopyControls(records []script.Control) *redisnode.Command {
+	return withRecords(b.control("copy"), records)
+}
+
+func withRecords(c *redisnode.Command, records []script.Control) *redisnode.Command {
+	for _, record := range records {
+		c.Own = append(c.Own, record.Field(), record.Value())
+	}
+	return c
+}
+
+// AddJobs returns the command that adds jobs to a node's job list. seen returns when a job was last
+// announced, in ms.
+func (b *Builder) AddJobs(names []string, seen func(name string) int64) *redisnode.Command {
+	c := b.control("list")
+	c.Own = append(c.Own, ceilMillis(keyspace.JobTTL))
+	for _, name := range names {
+		c.Own = append(c.Own, name, seen(name))
+	}
+	return c
+}
+
+func (b *Builder) control(mode string) *redisnode.Command {
+	return newCommand(script.ControlRecords, b.controlKey.(string),
+		b.controlKey, b.Keys.Jobs(), mode, ceilMillis(ControlTTL), b.Keys.ControlChannel())
+}

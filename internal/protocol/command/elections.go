@@ -1,0 +1,25 @@
+package command
+
+import (
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+)
+
+// electionListTTL is how long an election stays listed after its last Elector has stopped, so that
+// an operator still finds it on the morning after an outage.
+const electionListTTL = 24 * time.Hour
+
+// AnnounceElection returns the command that adds an election to the list of elections.
+func (b *Builder) AnnounceElection(name string) *redisnode.Command {
+	key := b.Keys.Lock(keyspace.Elections)
+	return newCommand(script.Elections, key, key, name, ceilMillis(electionListTTL))
+}
+
+// ListElections is like ListJobs, for the list of elections.
+func (b *Builder) ListElections(after script.ListedJob) *redisnode.Command {
+	key := b.Keys.Lock(keyspace.Elections)
+	return newCommand(script.Jobs, key, key, after.Score, after.Name)
+}

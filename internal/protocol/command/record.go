@@ -1,0 +1,79 @@
+package command
+
+import (
+	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+)
+
+// Result returns the command that stores the result of a run. tick is the scheduled time in ms.
+func (b *Builder) Result(
+	job string, schedule script.StoredSchedule, tick int64, result script.RunResult,
+) *redisnode.Command {
+	return b.jobWrite(script.Result, b.jobList(), job, tick, result.String(), schedule.String(), job)
+}
+
+// AnnounceParams are the options of an announcement; see announce.lua.
+type AnnounceParams struct {
+	By                script.Announcer
+	Started           int64 // ms
+	Refresh, Unlisted bool
+}
+
+// Announce returns the command that stores a job's schedule.
+func (b *Builder) Announce(
+	job string, schedule script.StoredSchedule, p AnnounceParams,
+) *redisnode.Command {
+	mode := ""
+	by := ""
+	listAs := job
+	if p.Refresh {
+		mode = script.IfDifferent
+	}
+	if p.By.Replica != "" {
+		by = p.By.String()
+	}
+	if p.Unlisted {
+		listAs = ""
+	}
+	return b.jobWrite(script.Announce, b.jobList(), job, mode, by, schedule.String(), listAs, p.Started)
+}
+
+// Hold returns the command that keeps a job's ticks from being pruned. All times are in ms.
+func (b *Builder) Hold(job string, first, last, ttl int64) *redisnode.Command {
+	return b.jobWrite(script.Hold, new(redisnode.Common), job, first, last, ttl)
+}
+
+// Unrecorded returns the command that counts ticks without a record.
+func (b *Builder) Unrecorded(job string, s script.PrunedSpan, interval int64) *redisnode.Command {
+	return b.jobWrite(script.Unrecorded, new(redisnode.Common), job, s.String(), interval)
+}
+
+// Waiting returns the command that replaces the list of a job's waiting ticks.
+func (b *Builder) Waiting(job, ticks string) *redisnode.Command {
+	return b.jobWrite(script.Waiting, new(redisnode.Common), job, ticks)
+}
+
+// Retry returns the command that stores the last failed call of a run.
+func (b *Builder) Retry(job string, tick int64, retry script.Retry) *redisnode.Command {
+	return b.jobWrite(script.StoreRetry, new(redisnode.Common), job, tick, retry.String())
+}
+
+// Owed returns the command that writes to the field owed or givenup of a job.
+func (b *Builder) Owed(job, field, value string) *redisnode.Command {
+	return b.jobWrite(script.Owed, new(redisnode.Common), job, field, value)
+}
+
+// jobWrite returns a command that writes to a job's hash. It stays in order only with other such
+// commands of the job, so it never waits for a command about a lock.
+func (b *Builder) jobWrite(
+	s *script.Script, common *redisnode.Common, job string, args ...any,
+) *redisnode.Command {
+	key := b.Keys.Job(job)
+	return &redisnode.Command{Script: s, Key: key, Common: common, Own: append([]any{key}, args...)}
+}
+
+// jobList returns the key and the TTL of the list of jobs.
+func (b *Builder) jobList() *redisnode.Common {
+	return &redisnode.Common{Keys: []any{b.Keys.Jobs()}, Args: []any{ceilMillis(keyspace.JobTTL)}}
+}

@@ -1,0 +1,91 @@
+package diagnosis
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+)
+
+func TestTheTypeOrTheCodeOfAnErrorDecides(t *testing.T) {
+	t.Parallel()
+	for err, want := range map[error]Diagnosis{
+		reply("WRONGPASS invalid username-password pair"):  wrongPassword,
+		reply("ERR DB index is out of range"):              replies["ERR DB index"],
+		reply("ERR ACL failure in script: no 'hset'"):      replies["NOPERM"],
+		reply("BUSYKEY is not BUSY"):                       unknown,
+		errors.New("OOM, but not from Redis"):              unknown,
+		redisnode.ErrReplica:                               readOnly,
+		redisnode.ErrTimeout:                               Unreachable,
+		io.EOF:                                             hangsUp,
+		redisnode.ErrProtectedMode:                         protectedMode,
+		reply("DENIED Redis is running in protected mode"): protectedMode,
+		tls.RecordHeaderError{}:                            wrongScheme,
+		&net.OpError{Err: syscall.ECONNREFUSED}:            Unreachable,
+		&net.OpError{Err: &net.DNSError{}}:                 unknownHost,
+		&tls.CertificateVerificationError{Err: io.EOF}:     badCertificate,
+		&guard.WaitError{}:                                 Waiting,
+		redis.ErrClosed:                                    Closed,
+	} {
+		if got := Of(Explain(fmt.Errorf("admission: %w", err))); got != want {
+			t.Errorf("%v: got %q, want %q", err, got.Cause, want.Cause)
+		}
+	}
+}
+
+func TestALackOfFilesIsNotBlamedOnRedis(t *testing.T) {
+	t.Parallel()
+	for _, errno := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE} {
+		dial := &net.OpError{Op: "dial", Err: os.NewSyscallError("socket", errno)}
+		for _, err := range []error{
+			dial,
+			&net.OpError{Op: "dial", Err: &net.DNSError{Err: dial.Error()}},
+			fmt.Errorf("redis: all sentinels are unreachable: %w", dial),
+			redisnode.AsTimeout(errors.Join(context.DeadlineExceeded, dial)),
+		} {
+			if got := Of(err).Remedy; !strings.Contains(got, "ulimit -n") {
+				t.Errorf("%v: got the remedy %q, want the limit of the process", err, got)
+			}
+		}
+	}
+}
+
+func TestOnlyAKnownReplyGetsARemedy(t *testing.T) {
+	t.Parallel()
+	for err, want := range map[reply]string{
+		"QUOTA exceeded": "QUOTA exceeded",
+		"OOM full":       "out of memory: OOM full; remedy: " + replies["OOM"].Remedy,
+	} {
+		if got := Explain(err); got.Error() != want || !errors.Is(got, err) {
+			t.Errorf("got %q, want %q around the reply", got, want)
+		}
+	}
+}
+
+func TestWaitingIsTheRemedyOnlyIfItBringsAQuorum(t *testing.T) {
+	t.Parallel()
+	var all Findings
+	for i, err := range []error{reply("OOM"), &guard.WaitError{}, redisnode.ErrTimeout,
+		reply("OOM"), nil, redisnode.ErrJoining} {
+		all.Add(fmt.Sprint(i), err)
+	}
+	for missing, want := range map[int]string{
+		1: "[1: not ready yet]",
+		2: "[0, 3: out of memory 2: cannot be reached]",
+	} {
+		if got := fmt.Sprint(all.Blocking(missing)); got != want {
+			t.Errorf("%d votes missing: got %s, want %s", missing, got, want)
+		}
+	}
+}

@@ -1,0 +1,238 @@
+package redisnode
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
+)
+
+// A Node is one independent Redis node. It executes batches and subscribes to channels. A Node only
+// does I/O: the engine decides when to send, how long to wait and whether a reply counts. Its
+// methods are safe for concurrent use.
+//
+// RedisNode and ClusterNode use go-redis. An in-memory implementation is for tests in virtual time,
+// and can drop, delay or duplicate messages and lose its data.
+type Node interface {
+	// Name returns the configured address, without the password.
+	Name() string
+
+	// Exec runs the calls of the batch in order and fills in their replies and errors. This takes
+	// one round trip unless a script is not cached. Exec itself returns an error if the node could
+	// not be reached or stopped replying. It should return when ctx ends, but the engine does not
+	// rely on that.
+	Exec(ctx context.Context, batch *Batch) error
+
+	// Describe fetches INFO and CONFIG. If the node refuses, Describe returns the error reply.
+	Describe(ctx context.Context) (ServerInfo, error)
+
+	// Fresh reports whether a new connection was made since the previous call. If so, the address
+	// may now lead to a different server.
+	Fresh() bool
+
+	// Listen opens a subscription with no channels. The node calls onEvent from a single goroutine
+	// until the listener is closed.
+	Listen(onEvent func(Event)) Listener
+
+	// Close closes the connections that the node owns.
+	Close() error
+}
+
+// A Connector is a Node that is reached over connections. The in-memory nodes of tests are not,
+// except in simulations.
+type Connector interface {
+	// Connecting returns an error while the node waits for its first connection, and nil otherwise.
+	Connecting() error
+}
+
+// A Pooler is a Node that may keep its own connections. Its methods do not block.
+type Pooler interface {
+	// Overdue reports that a request has expired in a batch that was sent at sentAt. The request of
+	// a short lock expires long before its batch, and the next try needs a connection that works.
+	Overdue(sentAt time.Time)
+
+	// TakeConnectErr returns why the open connections cannot be replaced, once for each such
+	// period, and otherwise nil.
+	TakeConnectErr() error
+}
+
+// An Aborter is a Node that may be able to end a call at once.
+type Aborter interface {
+	// CanAbort reports whether Exec and Describe return as soon as their Abortable is aborted.
+	CanAbort() bool
+}
+
+// An Explainer is a Node that can say more about its failures.
+type Explainer interface {
+	// Explain adds the server's address or a likely cause to a failure, unless err has it already.
+	Explain(err error) error
+}
+
+// A RoundTripTimer is a Node that measures how long its server takes to answer.
+type RoundTripTimer interface {
+	// RoundTrip returns that time, or 0 before the first answer.
+	RoundTrip() time.Duration
+}
+
+// The compiler cannot otherwise tell that a node has lost an optional ability.
+var (
+	_, _ Connector      = (*RedisNode)(nil), (*ClusterNode)(nil)
+	_, _ RoundTripTimer = (*RedisNode)(nil), (*ClusterNode)(nil)
+	_, _ Pooler         = (*RedisNode)(nil), (*ClusterNode)(nil)
+	_    Aborter        = (*RedisNode)(nil)
+	_    Explainer      = (*ClusterNode)(nil)
+)
+
+// A Batch is a group of calls that are sent to a node together.
+type Batch struct {
+	Calls []Call
+
+	// Distinct means that calls use different keys or commute, so their order does not matter.
+	Distinct bool
+
+	// Identity is the expected identity of the node's dataset. Exec adds it to the arguments of
+	// guarded calls.
+	Identity string
+
+	// WantReplication requests INFO replication after the last call, on the same connection. A
+	// pipeline is only ever retried as a whole, so the INFO describes the server that ran these
+	// calls. If the batch needs several pipelines, each ends with its own INFO, and the batch keeps
+	// any INFO that shows a different dataset.
+	WantReplication bool
+	Replication     string
+	ReplicationErr  error
+
+	// Record, if not empty, is the key ql:node. Its field "servers" is read into Servers before
+	// INFO.
+	Record, Servers string
+
+	// Spares is the key ql:node if the server may evict keys, and otherwise nil. Exec then sends
+	// each script's text WithSpares, and adds this key.
+	Spares any
+
+	// WantMembers requests CLUSTER NODES before INFO, and Members is the reply. Set it only for a
+	// node whose ServerInfo has FollowsSlot.
+	WantMembers bool
+	Members     string
+
+	// Server is the address that answered, if the node can move between servers. If OnlyAt is set
+	// and the node is now at another address, the calls fail without being sent, but INFO is sent.
+	Server, OnlyAt string
+
+	// The engine sets these: when the batch was sent, and whether the node's clock stepped
+	// recently.
+	Sent    clock.Reading
+	Stepped bool
+
+	spansDatasets  bool // see SpansDatasets
+	hookMissedKeys bool // see HookMissedKeys
+}
+
+// A Call is one command of a batch, with the node's reply.
+type Call struct {
+	Command *Command
+	Guarded bool // an acquire or repair, which counts only if the node has the expected dataset
+	Reply   string
+	Err     error // the node's error reply, or the reason why there is no reply
+	Void    bool  // Err is set, but the node may still have executed the call
+
+	Repeated bool // a release was sent more than once, so its reply may be to a later copy
+
+	Server ServerID // that has replied, if the restart guard has checked that
+}
+
+// A Command is a script with its arguments. All nodes share it, so it must not be modified after it
+// is sent.
+type Command struct {
+	Script *script.Script
+
+	// Key is the command's ordering key. Each node executes commands with the same Key one after
+	// another, in the order of submission, unless their script is Unordered.
+	Key string
+
+	// Own holds the keys, followed by the arguments. If the script accepts many locks per call, Own
+	// holds only the per-lock values and Common holds the rest. Elements are strings, integers or
+	// pointers to them; a pointer saves an allocation.
+	Own    []any
+	Common *Common
+}
+
+// Common holds the keys and arguments that all locks of one script call share. Commands with equal
+// Common can be combined into one message.
+type Common struct{ Keys, Args []any }
+
+// commandParts are the values of a command, in the order in which they are sent.
+type commandParts struct{ ownKeys, commonKeys, ownArgs, commonArgs []any }
+
+func (c *Command) parts() commandParts {
+	keys := c.Script.Keys
+	if c.Common == nil {
+		return commandParts{ownKeys: c.Own[:keys], ownArgs: c.Own[keys:]}
+	}
+	keys -= len(c.Common.Keys)
+	return commandParts{ownKeys: c.Own[:keys], commonKeys: c.Common.Keys,
+		ownArgs: c.Own[keys:], commonArgs: c.Common.Args}
+}
+
+// deref dereferences a pointer argument. Hooks on a user's client expect plain values.
+func deref(arg any) any {
+	switch arg := arg.(type) {
+	case *string:
+		return *arg
+	case *int64:
+		return *arg
+	case *uint64:
+		return *arg
+	}
+	return arg
+}
+
+// Words returns the keys, followed by the arguments, as text.
+func (c *Command) Words() []string {
+	words := make([]string, 0, 16) // enough for most scripts
+	p := c.parts()
+	for _, part := range [][]any{p.ownKeys, p.commonKeys, p.ownArgs, p.commonArgs} {
+		for _, arg := range part {
+			words = append(words, formatArg(arg))
+		}
+	}
+	return words
+}
+
+func formatArg(arg any) string {
+	switch arg := deref(arg).(type) {
+	case string:
+		return arg
+	case int64:
+		return strconv.FormatInt(arg, 10)
+	default:
+		return fmt.Sprint(arg)
+	}
+}
+
+// An Event is a notification from a Listener.
+type Event struct {
+	Kind    EventKind
+	Channel string // for Subscribed and Published
+	Payload string // for Published
+}
+
+// EventKind is the kind of an Event.
+type EventKind uint8
+
+// The kinds of events.
+const (
+	Subscribed EventKind = iota // the subscription to Channel is active; repeated after a reconnect
+	Published                   // a message on Channel
+	Broken                      // the connection was lost; messages may be missed until Subscribed
+)
+
+// A Listener listens on channels of one node. Its methods do not block.
+type Listener interface {
+	Subscribe(channel string)
+	Unsubscribe(channel string)
+	Close()
+}
