@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -214,7 +215,7 @@ func (c *countingClient) Exec(ctx context.Context, batch *redisnode.Batch) error
 	return c.Address.Exec(ctx, batch)
 }
 
-func (c *countingClient) Describe(ctx context.Context) (redisnode.ServerInfo, error) {
+func (c *countingClient) Describe(ctx context.Context) (redisinfo.ServerInfo, error) {
 	c.roundTrips.Add(1)
 	return c.Address.Describe(ctx)
 }

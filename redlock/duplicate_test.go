@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -138,9 +139,9 @@ type splitAddress struct {
 	batches *fakenode.Node
 }
 
-func (a splitAddress) Describe(ctx context.Context) (redisnode.ServerInfo, error) {
+func (a splitAddress) Describe(ctx context.Context) (redisinfo.ServerInfo, error) {
 	server, err := a.Link.Describe(ctx)
-	return redisnode.ServerInfo{RunID: server.RunID, Role: server.Role}, err
+	return redisinfo.ServerInfo{RunID: server.RunID, Role: server.Role}, err
 }
 
 func (a splitAddress) Exec(ctx context.Context, batch *redisnode.Batch) error {

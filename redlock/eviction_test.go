@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
@@ -170,7 +171,7 @@ func TestAnEvictionLetsNoLaterListGrantLocks(t *testing.T) {
 		time.Sleep(35 * time.Second)
 		f.evict()
 		_, err = f.pod("later", "ABC").TryLock(f.Context(), "k")
-		if !errors.Is(err, redisnode.ErrOtherList) {
+		if !errors.Is(err, fault.ErrOtherList) {
 			f.Errorf("got %v for a held lock, want the refusal of the later list", err)
 		}
 	})

@@ -51,7 +51,7 @@ func (e *legacyClient) token(name string) (token uint64) {
 	return token
 }
 
-func (e *legacyClient) send(n *fakenode.Node, c *redisnode.Command) string {
+func (e *legacyClient) send(n *fakenode.Node, c *script.Command) string {
 	batch := redisnode.Batch{Calls: []redisnode.Call{{Command: c}}}
 	if err := n.Link().Exec(e.Context(), &batch); err != nil {
 		e.Fatal(err)

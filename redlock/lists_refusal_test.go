@@ -15,6 +15,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
@@ -90,7 +91,7 @@ func (f *fixture) wantGrant(u *listUser) {
 
 func (f *fixture) wantRefusal(u *listUser) {
 	f.Helper()
-	if err := f.tryFree(u); !errors.Is(err, redisnode.ErrOtherList) {
+	if err := f.tryFree(u); !errors.Is(err, fault.ErrOtherList) {
 		f.Fatalf("%s: got %v, want the refusal of its list", u.name, err)
 	}
 }
@@ -242,7 +243,7 @@ func TestALaterListResumesNoHandle(t *testing.T) {
 		delayReplies(10*time.Millisecond, f.nodes...) // or the first check may end before Resume
 		later := f.pod("later", "ABD")
 		for range 2 { // during its first check, and after it
-			if _, err := later.Resume(f.Context(), handle); !errors.Is(err, redisnode.ErrOtherList) {
+			if _, err := later.Resume(f.Context(), handle); !errors.Is(err, fault.ErrOtherList) {
 				f.Fatalf("got %v, want the refusal of the list", err)
 			}
 		}

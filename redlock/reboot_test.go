@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -26,8 +27,8 @@ func TestRebootOfAReplacedPrimaryGivesOneHolder(t *testing.T) {
 // A busyClient gets a temporary error whenever it asks for the whole of INFO.
 type busyClient struct{ *fakenode.Link }
 
-func (busyClient) Describe(context.Context) (redisnode.ServerInfo, error) {
-	return redisnode.ServerInfo{}, busyReply{}
+func (busyClient) Describe(context.Context) (redisinfo.ServerInfo, error) {
+	return redisinfo.ServerInfo{}, busyReply{}
 }
 
 type busyReply struct{}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -58,7 +58,7 @@ func (c *Client) untilSwapCounts(swap quorum.Extension) time.Duration {
 	for _, failed := range swap.Errs {
 		if wait, ok := errors.AsType[*WaitError](failed.Err); ok {
 			waits = append(waits, wait.Left)
-		} else if errors.Is(failed.Err, redisnode.ErrRestarted) {
+		} else if errors.Is(failed.Err, fault.ErrRestarted) {
 			waits = append(waits, 0) // the next try shows its quarantine
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
@@ -63,7 +64,7 @@ func (l *watchedLink) Exec(ctx context.Context, batch *redisnode.Batch) error {
 	return l.Link.Exec(ctx, batch)
 }
 
-func (l *watchedLink) Describe(ctx context.Context) (redisnode.ServerInfo, error) {
+func (l *watchedLink) Describe(ctx context.Context) (redisinfo.ServerInfo, error) {
 	defer l.watch()()
 	return l.Link.Describe(ctx)
 }

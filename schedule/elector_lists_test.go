@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/sealed/wiring"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
@@ -58,7 +59,7 @@ func TestAnElectorWithALaterListOfNodesDoesNotLead(t *testing.T) {
 
 		n[0].Faults().Down(false)
 		for start := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-			if errors.Is(laterClient.Nodes(t.Context())[0].Err, redisnode.ErrOtherList) {
+			if errors.Is(laterClient.Nodes(t.Context())[0].Err, fault.ErrOtherList) {
 				break
 			} else if time.Since(start) > 15*time.Second {
 				t.Fatal("the later list is not refused")

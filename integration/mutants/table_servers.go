@@ -15,7 +15,7 @@ var serverMutants = []Mutant{
 		Name:    "unsafe server: a server without an ID votes",
 		Rule:    "a restart must show in INFO",
 		File:    "internal/nodes/guard/admission.go",
-		Old:     "case state.Identity == redisnode.NoIdentity:",
+		Old:     "case state.Identity == redisinfo.NoIdentity:",
 		New:     "case false:",
 		Package: "./internal/nodes/guard",
 		Run:     "^TestAServerWhoseVotesShowNoIDIsRefused$",
@@ -32,10 +32,10 @@ var serverMutants = []Mutant{
 	{
 		Name:    "unsafe server: a primary without a run_id has no identity",
 		Rule:    "two addresses of one server have one vote",
-		File:    "internal/redis/redisnode/serverinfo.go",
+		File:    "internal/protocol/redisinfo/serverinfo.go",
 		Old:     "server.RunID = server.Identity",
 		New:     "",
-		Package: "./internal/redis/redisnode",
+		Package: "./internal/protocol/redisinfo",
 		Run:     "^TestAPrimaryWithoutARunIDIsIdentifiedByItsDataset$",
 	},
 	{
@@ -167,7 +167,7 @@ var serverMutants = []Mutant{
 	{
 		Name:    "dead entries: fewer than three count",
 		Rule:    "a server that seems gone may be cut off",
-		File:    "internal/redis/redisnode/listed.go",
+		File:    "internal/protocol/redisinfo/members.go",
 		Old:     "min(listed, alwaysCounted)",
 		New:     "min(listed, 1)",
 		Package: "./redlock",
@@ -203,7 +203,7 @@ var serverMutants = []Mutant{
 	{
 		Name:    "dead entries: one primary's suspicion counts",
 		Rule:    "only the cluster's majority declares a member gone",
-		File:    "internal/redis/redisnode/members.go",
+		File:    "internal/protocol/redisinfo/members.go",
 		Old:     "slices.Contains(flags, \"fail\")",
 		New:     "strings.Contains(fields[memberFlags], \"fail\")",
 		Package: "./redlock",

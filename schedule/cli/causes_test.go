@@ -6,7 +6,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -42,7 +42,7 @@ func TestAnUnknownLeaderComesWithItsCause(t *testing.T) {
 	t.Parallel()
 	var e election
 	e.Lease = redlock.Status{Nodes: 1, Quorum: 1,
-		PerNode: []redlock.NodeLock{{Err: redisnode.ErrReplica}}}
+		PerNode: []redlock.NodeLock{{Err: fault.ErrReplica}}}
 	if got, want := e.describeLeader(), "leader unknown: Redis is read-only"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -1,6 +1,6 @@
 // Package lists models a change of the list of nodes while clients keep running. An operator
-// follows a plan of internal/nodes/nodeplan: rolling deploys, with actions between them. Each deploy may
-// be rolled back and forth until the next one begins.
+// follows a plan of internal/nodes/nodeplan: rolling deploys, with actions between them. Each
+// deploy may be rolled back and forth until the next one begins.
 //
 // At any moment, a client with any running list writes to any majority of that list. The write is a
 // lock, a fencing token, a tick's record or a pause. From then on, no client with any running list

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -152,7 +153,7 @@ func (g *Guard) checkAddress(ctx context.Context) (changed bool) {
 	g.address.checkedAt = g.now()
 	g.mu.Unlock()
 	server, recounted := g.recount.check(ctx, lacking, g.extraQuarantine())
-	reached := redisnode.ParseReplication(server.Info)
+	reached := redisinfo.ParseReplication(server.Info)
 	switch {
 	case reached.Role != "master": // a Redis replica or a failure does not show a second primary
 		return false
@@ -213,7 +214,7 @@ func (g *Guard) checkLeft(id string) (refusal error) {
 
 // reachedPrimary records which primary a handshake has reached. It returns a refusal if an earlier
 // check has found that the address leads to another primary.
-func (g *Guard) reachedPrimary(state redisnode.Replication) (refusal error) {
+func (g *Guard) reachedPrimary(state redisinfo.Replication) (refusal error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if state.Identity != g.address.primaryID {

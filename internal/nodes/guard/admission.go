@@ -8,7 +8,9 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/protocol/command"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -24,7 +26,7 @@ const (
 )
 
 var (
-	errNeverAdmitted = redisnode.ErrUnused
+	errNeverAdmitted = fault.ErrUnused
 	errBadAdmission  = errors.New("invalid reply to an admission")
 )
 
@@ -72,7 +74,7 @@ func (g *Guard) admitDataset(
 	ctx context.Context, mode string, info infoReply,
 ) (refusal, err error) {
 	for range 3 { // the dataset can change between INFO and the admission
-		if redisnode.ParseReplication(info.text).Identity == "" && info.err == nil {
+		if redisinfo.ParseReplication(info.text).Identity == "" && info.err == nil {
 			if info, refusal, err = g.readInfo(ctx, mode); refusal != nil || err != nil {
 				return refusal, err
 			}
@@ -80,7 +82,7 @@ func (g *Guard) admitDataset(
 		if info, refusal, err = g.withOrigin(ctx, info); refusal != nil || err != nil {
 			return refusal, err
 		}
-		state := redisnode.ParseReplication(info.text)
+		state := redisinfo.ParseReplication(info.text)
 		if info.err != nil {
 			return g.admitWithoutInfo(info.err), nil
 		}
@@ -102,7 +104,7 @@ func (g *Guard) admitDataset(
 		if err != nil {
 			return nil, err
 		}
-		if redisnode.ParseReplication(batch.Replication).Identity == state.Identity {
+		if redisinfo.ParseReplication(batch.Replication).Identity == state.Identity {
 			g.mu.Lock()
 			g.server = batch.Server
 			g.mu.Unlock()
@@ -114,13 +116,13 @@ func (g *Guard) admitDataset(
 }
 
 // checkPrimary returns a refusal if the server in state must not be admitted.
-func (g *Guard) checkPrimary(state redisnode.Replication) (refusal error) {
+func (g *Guard) checkPrimary(state redisinfo.Replication) (refusal error) {
 	switch {
 	case state.Role == "sentinel":
 		return errSentinel
 	case state.Role != "master":
 		return errNotPrimary
-	case state.Identity == redisnode.NoIdentity:
+	case state.Identity == redisinfo.NoIdentity:
 		return errNoID
 	case g.isBelowMinReplicas(state):
 		return errBelowMinReplicas
@@ -130,7 +132,7 @@ func (g *Guard) checkPrimary(state redisnode.Replication) (refusal error) {
 
 // admission returns the arguments for admitting the dataset in state, apart from Listed.
 func (g *Guard) admission(
-	mode string, state redisnode.Replication, info infoReply,
+	mode string, state redisinfo.Replication, info infoReply,
 ) command.Admission {
 	if mode == modeNormal && info.allConnected {
 		mode = modeLower
@@ -171,7 +173,7 @@ func (l *link) sendAdmission(
 		return nil, err
 	}
 	reply, _ := script.ParseAdmit(batch.Calls[0].Reply) // the caller reports an invalid one
-	reached := redisnode.ParseReplication(batch.Replication).Identity
+	reached := redisinfo.ParseReplication(batch.Replication).Identity
 	if reply.Letter != script.Unconfirmed || reached != a.State.Identity {
 		return batch, nil
 	}
@@ -210,7 +212,7 @@ func (g *Guard) isMissingReplicas() bool {
 // stillMissingReplicas returns a refusal if the batch shows the same dataset as before, still with
 // too few servers.
 func (g *Guard) stillMissingReplicas(batch *redisnode.Batch) (refusal error) {
-	state := redisnode.ParseReplication(batch.Replication)
+	state := redisinfo.ParseReplication(batch.Replication)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	samePrimary := state.Role == "master" && state.Identity != "" && state.Identity == g.lastID
@@ -236,7 +238,7 @@ func (g *Guard) extraQuarantine() time.Duration {
 
 // handleAdmission processes the node's reply to an admission.
 func (g *Guard) handleAdmission(
-	ctx context.Context, mode string, info infoReply, state redisnode.Replication,
+	ctx context.Context, mode string, info infoReply, state redisinfo.Replication,
 	call *redisnode.Call,
 ) (refusal, err error) {
 	if call.Err != nil {
@@ -301,7 +303,7 @@ func (g *Guard) isSuperseded(id string, reply script.Reply, mode string) bool {
 // storeAdmission stores the reply to a successful admission. It returns a refusal if the node is
 // missing Redis replicas. Called with g.mu held.
 func (g *Guard) storeAdmission(
-	state redisnode.Replication, reply script.Reply, mode string, info infoReply,
+	state redisinfo.Replication, reply script.Reply, mode string, info infoReply,
 ) (refusal error) {
 	if g.isReplacedPrimary(state, reply) {
 		g.expectedID = ""
@@ -331,7 +333,7 @@ func (g *Guard) storeAdmission(
 
 // storeDataset stores which dataset has replied to an admission, and when it may vote. Called with
 // g.mu held.
-func (g *Guard) storeDataset(state redisnode.Replication, reply script.Reply, info infoReply) {
+func (g *Guard) storeDataset(state redisinfo.Replication, reply script.Reply, info infoReply) {
 	votesAt := g.now().Mono
 	if reply.VotesFrom != 0 {
 		votesAt += max(0, g.quarantineEnd(reply.Since, reply.VotesFrom, reply.MaxTTL)-reply.Time)

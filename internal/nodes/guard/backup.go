@@ -3,7 +3,7 @@ package guard
 import (
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 )
 
 // maxBackupTime is how long a connection that acknowledges nothing may pass for a backup.
@@ -21,7 +21,7 @@ type backupWatch struct {
 // observe records a reply to INFO. The argument listed is the number of Redis replicas in the
 // reply. The argument info is the text of the reply, and may be empty.
 func (w *backupWatch) observe(listed int, info string, at time.Duration) {
-	state := redisnode.ParseReplication(info)
+	state := redisinfo.ParseReplication(info)
 	if !w.connected {
 		w.connectedAt = at
 	}
@@ -35,7 +35,7 @@ func (w *backupWatch) observe(listed int, info string, at time.Duration) {
 // The test of the time is not enough without w.connected. While a real Redis replica acknowledges
 // data, observe keeps setting connectedAt to readAt, so the time test always passes. That Redis
 // replica would be hidden forever, and would cause no warning.
-func (w backupWatch) withoutBackups(details redisnode.ServerInfo) redisnode.ServerInfo {
+func (w backupWatch) withoutBackups(details redisinfo.ServerInfo) redisinfo.ServerInfo {
 	if w.connected && w.readAt-w.connectedAt < maxBackupTime {
 		details.Replicas = 0
 	}

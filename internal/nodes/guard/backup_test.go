@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 )
 
 func TestBackupsAreToldFromRedisReplicasThatStay(t *testing.T) {
@@ -25,7 +25,7 @@ func TestBackupsAreToldFromRedisReplicasThatStay(t *testing.T) {
 		{41, backup, 1, 1}, {42, none, 0, 0}, {43, replica, 1, 1}, {44, silent, 1, 1}, {45, "", 1, 1},
 	} {
 		w.observe(step.listed, step.info, step.minute*time.Minute)
-		got := w.withoutBackups(redisnode.ServerInfo{Replicas: step.listed}).Replicas
+		got := w.withoutBackups(redisinfo.ServerInfo{Replicas: step.listed}).Replicas
 		if got != step.want {
 			t.Errorf("minute %d: got %d Redis replicas, want %d", step.minute, got, step.want)
 		}

@@ -3,8 +3,9 @@ package guard
 import (
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 // This file finds out why a node is in quarantine. Only texts depend on that, and no vote does.
@@ -12,23 +13,23 @@ import (
 // causeOf returns the cause of the quarantine that the reply to an admission shows. It compares the
 // reply with the previous one, so call it before the reply is stored. Called with g.mu held.
 func (g *Guard) causeOf(
-	state redisnode.Replication, reply script.Reply, o origin,
-) redisnode.QuarantineCause {
+	state redisinfo.Replication, reply script.Reply, o origin,
+) fault.QuarantineCause {
 	// A primary that has restarted from its snapshot has a previous identity too.
 	promoted := state.PreviousIdentity != "" && !o.neverReplicated
 	switch {
 	case state.Identity == g.lastID && reply.Since == g.since:
 		return g.cause
 	case state.Identity == g.lastID, !promoted:
-		return redisnode.NewData
+		return fault.NewData
 	case state.PreviousIdentity == g.lastID:
-		return redisnode.Failover
+		return fault.Failover
 	}
 	// This server was promoted, but not from the dataset that this client last saw. The promotion
 	// may be long past. Suppose that a server is promoted on Monday and flushed on Friday. Its INFO
 	// still shows the ID of its former primary. A client that starts on Friday cannot tell whether
 	// the promotion or the flush has started the quarantine.
-	return redisnode.FailoverOrNewData
+	return fault.FailoverOrNewData
 }
 
 // forgetOldCause resets the stored cause to NewData if the reply to a vote request shows a newer
@@ -43,7 +44,7 @@ func (g *Guard) forgetOldCause(vote script.Reply) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if vote.Since > g.since {
-		g.cause = redisnode.NewData
+		g.cause = fault.NewData
 	}
 }
 
@@ -62,13 +63,13 @@ func (g *Guard) withCause(err error) error {
 }
 
 // causedBy sets the cause of e, and returns e.
-func (e *WaitError) causedBy(cause redisnode.QuarantineCause) *WaitError {
+func (e *WaitError) causedBy(cause fault.QuarantineCause) *WaitError {
 	e.Cause = cause
 	return e
 }
 
 // QuarantineReason explains why the node does not vote for the time left.
-func (g *Guard) QuarantineReason(left time.Duration) (string, redisnode.QuarantineCause) {
+func (g *Guard) QuarantineReason(left time.Duration) (string, fault.QuarantineCause) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.newWaitError(left).causedBy(g.cause).reason(), g.cause
@@ -76,7 +77,7 @@ func (g *Guard) QuarantineReason(left time.Duration) (string, redisnode.Quaranti
 
 // QuarantineReason explains why the nodes that are in quarantine do not vote for the time left.
 func (g *Group) QuarantineReason(left time.Duration) string {
-	var common redisnode.QuarantineCause
+	var common fault.QuarantineCause
 	first := true
 	for _, guard := range g.guards {
 		switch cause, quarantined := guard.currentCause(); {
@@ -84,14 +85,14 @@ func (g *Group) QuarantineReason(left time.Duration) string {
 		case first:
 			common, first = cause, false
 		case cause != common:
-			common = redisnode.FailoverOrNewData
+			common = fault.FailoverOrNewData
 		}
 	}
 	return g.newWaitError(left).causedBy(common).reason()
 }
 
 // currentCause returns the cause of the last admission's quarantine, and whether that still lasts.
-func (g *Guard) currentCause() (_ redisnode.QuarantineCause, quarantined bool) {
+func (g *Guard) currentCause() (_ fault.QuarantineCause, quarantined bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	nodeTime := g.repliedAt + g.now().Mono - g.admittedAt

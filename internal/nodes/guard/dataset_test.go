@@ -8,7 +8,9 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
 	"github.com/quorumlock/quorumlock/internal/protocol/command"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
@@ -22,7 +24,7 @@ func TestAFlushDuringAnOperatorsAdmissionMakesItFail(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			server.Flush()
 		})
-		wantIs(t, c.admit(), redisnode.ErrRestarted)
+		wantIs(t, c.admit(), fault.ErrRestarted)
 		wantQuarantine(t, c.vote("k"))
 	})
 }
@@ -57,12 +59,12 @@ func TestTrustAOFAppliesIfAClientBeginsWithARenewal(t *testing.T) {
 // grown. Only in the first case does the file lack writes until the rewrite has ended.
 func TestTrustAOFWaitsForTheRewriteOfAFileThatWasSwitchedOff(t *testing.T) {
 	type file struct {
-		sync      redisnode.Sync
+		sync      redisinfo.Sync
 		rewriting bool
 	}
-	off := file{sync: redisnode.SyncLater}
-	on := file{sync: redisnode.SyncAlways}
-	rewriting := file{sync: redisnode.SyncAlways, rewriting: true}
+	off := file{sync: redisinfo.SyncLater}
+	on := file{sync: redisinfo.SyncAlways}
+	rewriting := file{sync: redisinfo.SyncAlways, rewriting: true}
 	for name, row := range map[string]struct {
 		beforeRestart []file
 		want          func(*testing.T, error)
@@ -76,7 +78,7 @@ func TestTrustAOFWaitsForTheRewriteOfAFileThatWasSwitchedOff(t *testing.T) {
 				c := newClient(t, trustsAOF, server)
 				wantNil(t, c.admit())
 				for _, f := range row.beforeRestart {
-					c.route.describe = func(s *redisnode.ServerInfo) {
+					c.route.describe = func(s *redisinfo.ServerInfo) {
 						s.Sync, s.RewritePending = f.sync, f.rewriting
 					}
 					time.Sleep(time.Minute) // so the health check reads the settings again
@@ -94,7 +96,7 @@ func TestTrustAOFWaitsForTheRewriteOfAFileThatWasSwitchedOff(t *testing.T) {
 func TestAClientWithoutTrustAOFWaitsAfterARestartOfAnOldRedis(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *fakenode.Node) {
 		trusting, careful := newClient(t, trustsAOF, server), newClient(t, service, server)
-		careful.route.describe = func(s *redisnode.ServerInfo) { s.Replicated = "" }
+		careful.route.describe = func(s *redisinfo.ServerInfo) { s.Replicated = "" }
 		wantNil(t, trusting.admit())
 		wantNil(t, careful.check())
 		time.Sleep(time.Second)
@@ -170,7 +172,7 @@ func TestAResentBatchDoesNotCountIfItsFirstCopyShowedAClockStep(t *testing.T) {
 		server.ShowReplicas(1, 0) // so an admission follows the vote, and finds the connection broken
 		c.route.afterNext(script.Acquire, func(*redisnode.Batch) { server.Faults().Down(true) })
 		batch := &redisnode.Batch{Calls: []redisnode.Call{c.acquire("k")}}
-		wantIs(t, c.Run(t.Context(), batch), redisnode.ErrNoAnswer)
+		wantIs(t, c.Run(t.Context(), batch), fault.ErrNoAnswer)
 		synctest.Wait()
 		server.Faults().Clear()
 		wantNil(t, c.Run(t.Context(), batch))

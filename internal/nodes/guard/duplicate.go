@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -70,7 +71,7 @@ func (g *Guard) checkOwnServer(
 	// server then restarts from an older snapshot, and a late copy of this client's request sets
 	// the key again. The renewal would count this node, although the rival may have held the lock.
 	if id == "" {
-		noteServer(batch, redisnode.UnknownServer)
+		noteServer(batch, redisinfo.UnknownServer)
 		return nil, nil
 	}
 	server, own := g.info.ownServerWith(id)
@@ -82,12 +83,12 @@ func (g *Guard) checkOwnServer(
 			return errDatasetChanged, nil // the address leads to more than one server
 		}
 	}
-	noteServer(batch, cmp.Or(server, redisnode.UnknownServer))
+	noteServer(batch, cmp.Or(server, redisinfo.UnknownServer))
 	return nil, nil
 }
 
 // noteServer records which server replies to the calls of a batch.
-func noteServer(batch *redisnode.Batch, server redisnode.ServerID) {
+func noteServer(batch *redisnode.Batch, server redisinfo.ServerID) {
 	for i := range batch.Calls {
 		batch.Calls[i].Server = server
 	}
@@ -95,7 +96,7 @@ func noteServer(batch *redisnode.Batch, server redisnode.ServerID) {
 
 // ownServerWith returns the server that the cached information describes. ok is true if that server
 // has the dataset with this ID, and no other node owns the server.
-func (s *serverInfo) ownServerWith(id string) (server redisnode.ServerID, ok bool) {
+func (s *serverInfo) ownServerWith(id string) (server redisinfo.ServerID, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	replID, runID := s.details.Identity, s.details.RunID

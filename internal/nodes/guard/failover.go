@@ -3,8 +3,8 @@ package guard
 import (
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // This file deals with a primary that keeps running after a failover. See also admit.lua.
@@ -20,7 +20,7 @@ import (
 // isOlderDataset. That would happen again after each request that reaches A.
 //
 // If A has its majority again, the failover was undone, and A is admitted as usual.
-func (g *Guard) isReplacedPrimary(state redisnode.Replication, reply script.Reply) bool {
+func (g *Guard) isReplacedPrimary(state redisinfo.Replication, reply script.Reply) bool {
 	return !g.replicas.trusted && state.Identity == g.previousID &&
 		2*(1+state.Replicas) <= reply.Servers
 }

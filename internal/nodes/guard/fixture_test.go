@@ -16,6 +16,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
 	"github.com/quorumlock/quorumlock/internal/nodes/timing"
 	"github.com/quorumlock/quorumlock/internal/protocol/command"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
@@ -41,7 +42,7 @@ func inBubble(t *testing.T, test func(t *testing.T, server *fakenode.Node)) {
 // test act between two requests of the guard.
 type route struct {
 	*fakenode.Address
-	describe    func(*redisnode.ServerInfo) // edits each description
+	describe    func(*redisinfo.ServerInfo) // edits each description
 	describeErr error                       // replaces each description
 	info        func(string) string         // edits the INFO of each batch
 	after       func(*redisnode.Batch)      // runs before the guard sees the replies
@@ -71,7 +72,7 @@ func (r *route) Exec(ctx context.Context, batch *redisnode.Batch) error {
 	return nil
 }
 
-func (r *route) Describe(ctx context.Context) (redisnode.ServerInfo, error) {
+func (r *route) Describe(ctx context.Context) (redisinfo.ServerInfo, error) {
 	return describer{r.Address, r}.Describe(ctx)
 }
 
@@ -87,9 +88,9 @@ type describer struct {
 	route *route
 }
 
-func (d describer) Describe(ctx context.Context) (redisnode.ServerInfo, error) {
+func (d describer) Describe(ctx context.Context) (redisinfo.ServerInfo, error) {
 	if d.route.describeErr != nil {
-		return redisnode.ServerInfo{}, d.route.describeErr
+		return redisinfo.ServerInfo{}, d.route.describeErr
 	}
 	server, err := d.Node.Describe(ctx)
 	if err == nil && d.route.describe != nil {
@@ -113,12 +114,12 @@ var replicationIDs = regexp.MustCompile(`master_replid.*\n`)
 // hideReplicationID makes the server one whose INFO has no master_replid.
 func (r *route) hideReplicationID() {
 	r.info = func(text string) string { return replicationIDs.ReplaceAllString(text, "") }
-	r.describe = func(s *redisnode.ServerInfo) { s.Identity, s.Info = "", "" }
+	r.describe = func(s *redisinfo.ServerInfo) { s.Identity, s.Info = "", "" }
 }
 
 // asCluster makes the node a Redis Cluster that lists no Redis replica.
 func (r *route) asCluster() {
-	r.describe = func(s *redisnode.ServerInfo) { s.Cluster, s.FollowsSlot = true, true }
+	r.describe = func(s *redisinfo.ServerInfo) { s.Cluster, s.FollowsSlot = true, true }
 	r.members = "me :0@0 myself,master - 0 0 1 connected 0-16383\n"
 }
 

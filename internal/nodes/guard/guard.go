@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -80,7 +81,7 @@ type guardState struct {
 	sawReplica bool    // the node has had a Redis replica; see forgetRemovedReplicas
 	sawCount   bool    // ql:node has counted one
 
-	cause redisnode.QuarantineCause // of the dataset's last quarantine; see causeOf
+	cause fault.QuarantineCause // of the dataset's last quarantine; see causeOf
 
 	// The node's reply to the last admission. Times are by the node's clock.
 	server     string        // the address that replied, if the node can move between servers
@@ -95,8 +96,8 @@ type guardState struct {
 }
 
 var (
-	errDatasetChanged = redisnode.ErrRestarted
-	errNotPrimary     = redisnode.ErrReplica
+	errDatasetChanged = fault.ErrRestarted
+	errNotPrimary     = fault.ErrReplica
 )
 
 // expected returns the ID of the dataset that votes must come from, and whether the guard is off.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
@@ -54,7 +54,7 @@ func TestOnlyADuplicateInAClusterGetsAdviceAboutClusters(t *testing.T) {
 func TestASentinelIsRefusedWithoutTheGuardToo(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *fakenode.Node) {
 		c := newClient(t, unguarded, server)
-		c.route.describe = func(s *redisnode.ServerInfo) { s.Role = "sentinel" }
+		c.route.describe = func(s *redisinfo.ServerInfo) { s.Role = "sentinel" }
 		wantText(t, c.vote("k"), "it is a sentinel")
 	})
 }

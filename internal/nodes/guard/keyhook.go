@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -11,7 +12,7 @@ import (
 // our scripts. redsync then locks "prod:report" while we lock "report", so both win. Production and
 // staging also share their locks and ticks. Making such a hook work would move the keys in the
 // middle of a rolling deploy, so the node does not vote.
-var errKeyHook = &redisnode.UnsafeError{
+var errKeyHook = &fault.UnsafeError{
 	Cause: "a hook of its go-redis client renames keys, but not those of locks",
 	Remedy: "pass a client without that hook, and keep environments apart with Prefix; stop all" +
 		" replicas for that change, because it moves the keys",

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -32,7 +34,7 @@ var (
 )
 
 func unlistedError(cause, remedy string) error {
-	return &redisnode.UnsafeError{
+	return &fault.UnsafeError{
 		Cause:  "it can fail over, and its servers cannot be counted, because " + cause,
 		Remedy: remedy + ", or set min-replicas-to-write; see docs/failovers.md#min-replicas-to-write",
 	}
@@ -49,7 +51,7 @@ type listing struct {
 // listedServers returns the least number of servers that admit.lua must assume if the dataset is
 // new. That number is 0 for a single server, and for a node that needs no list.
 func (g *Guard) listedServers(
-	ctx context.Context, state redisnode.Replication,
+	ctx context.Context, state redisinfo.Replication,
 ) (servers int, refusal, err error) {
 	g.mu.Lock()
 	g.sawReplica = g.sawReplica || state.Replicas > 0 || g.replicas.servers > 1
@@ -92,7 +94,7 @@ func (g *Guard) listedServers(
 // min-replicas-to-write to 0 and runs admit. New clients vote, and this one must too. If ql:node
 // never counted those servers, the operator's admission may be older than they are.
 func (g *Guard) forgetRemovedReplicas(
-	ctx context.Context, state redisnode.Replication,
+	ctx context.Context, state redisinfo.Replication,
 ) (bool, error) {
 	g.mu.Lock()
 	sawCount := g.sawCount
@@ -105,7 +107,7 @@ func (g *Guard) forgetRemovedReplicas(
 		return false, err
 	}
 	reply, err := script.ParseAdmit(batch.Calls[0].Reply)
-	sameDataset := redisnode.ParseReplication(batch.Replication).Identity == state.Identity
+	sameDataset := redisinfo.ParseReplication(batch.Replication).Identity == state.Identity
 	byOperator := err == nil && reply.Since != 0 && reply.VotesFrom == 0
 	if !sameDataset || !byOperator || reply.Servers > 1 {
 		return false, nil
@@ -119,7 +121,7 @@ func (g *Guard) forgetRemovedReplicas(
 
 // needsListing reports whether the node can fail over by itself, and nothing else stops an old
 // primary. Without master_replid, the client counts no Redis replicas.
-func (g *Guard) needsListing(state redisnode.Replication) bool {
+func (g *Guard) needsListing(state redisinfo.Replication) bool {
 	if state.NeedsReplicas || state.NoReplID || g.settings.TrustReplicas {
 		return false
 	}
@@ -160,11 +162,11 @@ func (g *Guard) readClusterListing(
 	if err := g.Exec(ctx, &batch); err != nil {
 		return list, nil, err
 	}
-	state := redisnode.ParseReplication(batch.Replication)
+	state := redisinfo.ParseReplication(batch.Replication)
 	if state.Identity != list.id || state.Role != "master" {
 		return list, errDatasetChanged, nil
 	}
-	members, ok := redisnode.ParseMembers(batch.Members)
+	members, ok := redisinfo.ParseMembers(batch.Members)
 	switch {
 	case !ok:
 		list.obstacle = errClusterDenies

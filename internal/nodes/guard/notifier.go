@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -28,7 +29,7 @@ const (
 )
 
 // limitationOf returns the warning for this kind of dataset ID, or "" for master_replid.
-func limitationOf(state redisnode.Replication) string {
+func limitationOf(state redisinfo.Replication) string {
 	if state.NoReplID {
 		return warnRunID
 	}
@@ -38,7 +39,7 @@ func limitationOf(state redisnode.Replication) string {
 // serverWarnings returns the warnings about a node's server, such as an unsafe maxmemory-policy.
 // infoErr is the error of the INFO command, if any.
 func serverWarnings(
-	settings *Settings, facts redisnode.ServerInfo, infoErr error,
+	settings *Settings, facts redisinfo.ServerInfo, infoErr error,
 ) (warnings []string) {
 	// With the guard, such a node is refused.
 	if infoErr != nil && redisnode.IsUnsupported(infoErr) && !settings.Guard {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 var errOriginUnknown = errors.New("not usable: INFO failed, so the client cannot tell a restart" +
@@ -34,7 +34,7 @@ type origin struct {
 	neverReplicated bool // INFO shows that this process has received nothing by replication
 }
 
-func originOf(details redisnode.ServerInfo) origin {
+func originOf(details redisinfo.ServerInfo) origin {
 	o := origin{identity: details.Identity, durable: notDurable(details) == "",
 		neverReplicated: details.Replicated == "0"}
 	if details.RunID != "" && details.Replicated != "" && details.Identity != "" {
@@ -44,7 +44,7 @@ func originOf(details redisnode.ServerInfo) origin {
 }
 
 // notDurable returns why TrustAOF does not apply to a server, or "" if it does.
-func notDurable(details redisnode.ServerInfo) string {
+func notDurable(details redisinfo.ServerInfo) string {
 	switch {
 	case details.Identity == "":
 		return "INFO shows no master_replid. Unset TrustAOF"
@@ -52,9 +52,9 @@ func notDurable(details redisnode.ServerInfo) string {
 		return "it is a Redis Cluster. Unset TrustAOF"
 	case details.Replicas > 0:
 		return "it has Redis replicas. Remove them, or unset TrustAOF"
-	case details.Sync == redisnode.SyncUnknown:
+	case details.Sync == redisinfo.SyncUnknown:
 		return "it refuses CONFIG GET. Allow that command, or unset TrustAOF"
-	case details.Sync == redisnode.SyncLater:
+	case details.Sync == redisinfo.SyncLater:
 		return `it does not sync each write. Set "appendonly yes", "appendfsync always" and` +
 			` "no-appendfsync-on-rewrite no"`
 	}
@@ -73,14 +73,14 @@ func notDurable(details redisnode.ServerInfo) string {
 // "appendonly no", the note does not reach the file, so the restart loses the note. A client that
 // starts at 04:00 then lets the server vote at once. The quarantine begins only when a client that
 // noticed CONFIG SET reconnects.
-func (g *Guard) observeSync(details redisnode.ServerInfo) {
+func (g *Guard) observeSync(details redisinfo.ServerInfo) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if details.Sync == redisnode.SyncLater {
+	if details.Sync == redisinfo.SyncLater {
 		g.unsynced = true
 	} else if details.Identity != "" && details.Identity == g.lastID {
 		awaitsRewrite := g.unsynced && details.RewritePending
-		g.unsynced = details.Sync != redisnode.SyncAlways || awaitsRewrite
+		g.unsynced = details.Sync != redisinfo.SyncAlways || awaitsRewrite
 	}
 }
 
@@ -100,7 +100,7 @@ func (g *Guard) aofMode(o origin) string {
 // aofWarning returns a warning if TrustAOF is set but does not apply to a node. The argument
 // hadReplicas is true if ql:node records a number of servers, as it does once the node has had a
 // Redis replica.
-func aofWarning(settings *Settings, details redisnode.ServerInfo, hadReplicas bool) string {
+func aofWarning(settings *Settings, details redisinfo.ServerInfo, hadReplicas bool) string {
 	if !settings.TrustAOF {
 		return ""
 	}
@@ -132,7 +132,7 @@ func aofWarning(settings *Settings, details redisnode.ServerInfo, hadReplicas bo
 //     may vote alone. So the restarted primary would vote, although its Redis replica may have been
 //     promoted meanwhile and may vote too.
 func (g *Guard) withOrigin(ctx context.Context, info infoReply) (_ infoReply, refusal, err error) {
-	state := redisnode.ParseReplication(info.text)
+	state := redisinfo.ParseReplication(info.text)
 	isPrimary := info.err == nil && state.Role == "master"
 	hasOrigin := info.origin.identity == state.Identity
 	if !isPrimary || state.NoReplID || hasOrigin {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 // A Quarantine is what a node's reply says about its quarantine. The zero value means that nothing
@@ -110,7 +110,7 @@ type WaitError struct {
 	// MaxTTL. The field Own then holds this client's MaxTTL, or 0 for a read-only client.
 	Larger, Own time.Duration
 
-	Cause redisnode.QuarantineCause // unless Stepped is set
+	Cause fault.QuarantineCause // unless Stepped is set
 
 	byRunID bool // the node has no master_replid
 }
@@ -134,8 +134,8 @@ func (e *env) newWaitError(left time.Duration) *WaitError {
 	return w
 }
 
-// Is makes the error match redisnode.ErrQuarantined.
-func (*WaitError) Is(target error) bool { return target == redisnode.ErrQuarantined }
+// Is makes the error match fault.ErrQuarantined.
+func (*WaitError) Is(target error) bool { return target == fault.ErrQuarantined }
 
 func (e *WaitError) Error() string {
 	text := fmt.Sprintf("not ready for another %v: %s", e.Left.Round(time.Millisecond), e.reason())

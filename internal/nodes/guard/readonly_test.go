@@ -3,7 +3,7 @@ package guard_test
 import (
 	"testing"
 
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
@@ -15,7 +15,7 @@ const (
 func TestTheCommandLeavesAnUnusedNodeEmptyUntilItAdmitsIt(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *fakenode.Node) {
 		c := newClient(t, cli, server)
-		wantIs(t, c.check(), redisnode.ErrUnused)
+		wantIs(t, c.check(), fault.ErrUnused)
 		wantKeys(t, server)
 		wantNil(t, c.admit())
 		wantNil(t, newClient(t, service, server).vote("k"))
@@ -33,7 +33,7 @@ func TestTheCommandWithoutInfoWritesNothing(t *testing.T) {
 func TestTheCommandSaysWhyNoClientCouldUseANode(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *fakenode.Node) {
 		server.ShowReplicas(0, 1)
-		wantIs(t, newClient(t, cli, server).check(), redisnode.ErrMinReplicas)
+		wantIs(t, newClient(t, cli, server).check(), fault.ErrMinReplicas)
 	})
 }
 

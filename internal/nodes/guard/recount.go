@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
@@ -88,7 +89,7 @@ func (r *recount) isDue() bool {
 // The argument extra is how much longer than MaxTTL the node's quarantine lasts.
 func (r *recount) check(
 	ctx context.Context, lacking bool, extra time.Duration,
-) (reached redisnode.ServerInfo, done bool) {
+) (reached redisinfo.ServerInfo, done bool) {
 	var reply script.RecountReply
 	check := func(ctx context.Context, node redisnode.Node) (err error) {
 		defer redisnode.RecoverAsError(&err)
@@ -133,13 +134,13 @@ func (r *recount) refresh(ctx context.Context, extra time.Duration) {
 // already rules out a recount, for example because the server is not a primary, ask sends no script
 // and returns a zero reply.
 func (r *recount) ask(
-	ctx context.Context, node redisnode.Node, server redisnode.ServerInfo, mode string,
+	ctx context.Context, node redisnode.Node, server redisinfo.ServerInfo, mode string,
 	extra time.Duration,
 ) (reply script.RecountReply, err error) {
 	if server.RunID != r.info.cached().details.RunID {
 		return reply, errAddressMoved
 	}
-	state := redisnode.ParseReplication(server.Info)
+	state := redisinfo.ParseReplication(server.Info)
 	if obstacle := obstacleIn(server, state); obstacle != nil {
 		r.store(obstacle, 0)
 		return reply, nil
@@ -160,7 +161,7 @@ func (r *recount) ask(
 }
 
 // obstacleIn returns why no check of this server counts, or nil.
-func obstacleIn(server redisnode.ServerInfo, state redisnode.Replication) error {
+func obstacleIn(server redisinfo.ServerInfo, state redisinfo.Replication) error {
 	switch {
 	case state.Role != "master":
 		return errAddressMoved

@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
@@ -47,7 +49,7 @@ func TestAStoppedPrimaryThatIsDemotedIsCalledAReplica(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *fakenode.Node) {
 		c := stoppedPrimary(t, server)
 		server.Demote(server)
-		wantIs(t, c.check(), redisnode.ErrReplica)
+		wantIs(t, c.check(), fault.ErrReplica)
 	})
 }
 
@@ -108,7 +110,7 @@ func TestAMoveBetweenServersWithoutARunIDIsLogged(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *fakenode.Node) {
 		server.ShowReplicas(2, 0)
 		c := newClient(t, service, server)
-		c.route.describe = func(s *redisnode.ServerInfo) { s.RunID = "" }
+		c.route.describe = func(s *redisinfo.ServerInfo) { s.RunID = "" }
 		wantNil(t, c.admit())
 		c.route.MoveTo(fakenode.New("b:6379"))
 		c.checkAddress()

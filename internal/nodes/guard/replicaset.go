@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -71,7 +72,7 @@ func (g *Guard) newReplicaSet() replicaSet {
 // the number of servers. It is "" if the caller has not read that field. The result is true if the
 // value in ql:node must be updated, because INFO shows more servers or another ID.
 func (s *replicaSet) observe(
-	r redisnode.Replication, record string, at clock.Reading,
+	r redisinfo.Replication, record string, at clock.Reading,
 ) (outdated bool) {
 	id, number, _ := strings.Cut(record, " ")
 	if id == r.Identity {
@@ -136,7 +137,7 @@ func (s *replicaSet) stopsAfterFailover() bool {
 //
 // hasNoSpare uses Redis's own count of replicas, because a client with DisableRestartGuard does not
 // count them.
-func hasNoSpare(server redisnode.ServerInfo) bool {
+func hasNoSpare(server redisinfo.ServerInfo) bool {
 	// An ordinary node has a setting of 0 and no Redis replicas, and would pass the second comparison.
 	return server.MinReplicas > 0 && server.GoodReplicas <= server.MinReplicas
 }
@@ -144,7 +145,7 @@ func hasNoSpare(server redisnode.ServerInfo) bool {
 // observeServers calls replicaSet.observe and returns its result. It also records when a server was
 // last missing. Called with g.mu held.
 func (g *Guard) observeServers(
-	state redisnode.Replication, record string, at clock.Reading,
+	state redisinfo.Replication, record string, at clock.Reading,
 ) (outdated bool) {
 	if state.Replicas < g.replicas.connected {
 		g.changedAt = g.now()
@@ -169,7 +170,7 @@ func (g *Guard) observeServers(
 // In a Redis Cluster, an admission is also due while the primary lacks its majority. Suppose that
 // both Redis replicas of a primary are removed at 03:00:00. The admission lowers the recorded
 // number of servers, so the node does not stop voting at 03:00:10.
-func (g *Guard) observeReplicas(state redisnode.Replication, batch *redisnode.Batch) bool {
+func (g *Guard) observeReplicas(state redisinfo.Replication, batch *redisnode.Batch) bool {
 	outdated := g.observeServers(state, batch.Servers, batch.Sent)
 	isMinority := 2*(1+state.Replicas) <= g.replicas.servers
 	return outdated || (isMinority && g.mayCheckMembers())
@@ -211,8 +212,8 @@ func (g *Guard) readMembers(ctx context.Context) (infoReply, error) {
 	if err := g.Exec(ctx, &batch); err != nil {
 		return infoReply{}, err
 	}
-	info, state := infoOf(&batch), redisnode.ParseReplication(batch.Replication)
-	members, ok := redisnode.ParseMembers(batch.Members)
+	info, state := infoOf(&batch), redisinfo.ParseReplication(batch.Replication)
+	members, ok := redisinfo.ParseMembers(batch.Members)
 	countedFor, _, _ := strings.Cut(batch.Servers, " ")
 	listsOnlyConnected := ok && members.Replicas <= state.Replicas
 	// If ql:node has the number of servers of another dataset, one of two things has happened.
@@ -260,7 +261,7 @@ func voidHeldKeys(batch *redisnode.Batch, refusal error) {
 // on that server does not prove that its lock is held, refusal is the reason. err is set if the
 // check itself has failed.
 func (g *Guard) heldKeyRefusal(ctx context.Context, batch *redisnode.Batch) (refusal, err error) {
-	state := redisnode.ParseReplication(batch.Replication)
+	state := redisinfo.ParseReplication(batch.Replication)
 	g.mu.Lock()
 	known := batch.ReplicationErr != nil || state.Identity == g.lastID
 	outdated := known && g.observeReplicas(state, batch)
@@ -276,7 +277,7 @@ func (g *Guard) heldKeyRefusal(ctx context.Context, batch *redisnode.Batch) (ref
 		return refusal, err
 	}
 	if g.hasOtherNodes() && redisnode.SpansDatasets(batch) {
-		noteServer(batch, redisnode.UnknownServer) // it may have restarted during the batch
+		noteServer(batch, redisinfo.UnknownServer) // it may have restarted during the batch
 	}
 	if g.settings.TrustReplicas {
 		return nil, nil

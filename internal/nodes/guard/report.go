@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 // A NodeReport describes the state of a node.
 type NodeReport struct {
-	redisnode.ServerInfo
+	redisinfo.ServerInfo
 	Latency   time.Duration
 	Offset    time.Duration // the node's wall clock minus the local one
 	VotesFrom time.Time     // by the node's clock; zero if an operator admitted it, or with no guard
@@ -28,7 +29,7 @@ type NodeReport struct {
 }
 
 // ErrNotContacted is the error of a node about which nothing is known yet.
-var ErrNotContacted = redisnode.Mark(errors.New("has not answered yet"), redisnode.ErrNoAnswer)
+var ErrNotContacted = fault.Mark(errors.New("has not answered yet"), fault.ErrNoAnswer)
 
 // CachedReport is like Report, but uses the refusal that earlier handshakes have stored. If there
 // is none, it uses writeErr, which is the node's error reply to the last trial write, or nil.
@@ -67,12 +68,12 @@ func (g *Guard) Report(refusal error) NodeReport {
 			r.Err = g.newWaitError(left).causedBy(g.cause)
 		}
 	}
-	refuses := r.GoodReplicas < r.MinReplicas && !redisnode.IgnoresMinReplicas(r.ServerInfo)
+	refuses := r.GoodReplicas < r.MinReplicas && !redisinfo.IgnoresMinReplicas(r.ServerInfo)
 	// No client can admit a node that refuses writes, so that refusal is the cause.
 	if (r.Err == nil || errors.Is(r.Err, errNeverAdmitted)) && refuses {
 		r.Err = fmt.Errorf("not usable: it refuses writes because min-replicas-to-write is %d and"+
 			" only %d of its Redis replicas answer", r.MinReplicas, r.GoodReplicas)
-		r.Err = redisnode.Mark(r.Err, redisnode.ErrMinReplicas)
+		r.Err = fault.Mark(r.Err, fault.ErrMinReplicas)
 	}
 	if left := g.clock.quarantineLeft(now); r.Err == nil && left > 0 {
 		r.Err = &WaitError{Left: left, Stepped: true}
@@ -98,7 +99,7 @@ func (g *Guard) lastServer() string {
 func (g *Guard) FailureReport(err error) NodeReport {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return NodeReport{Err: err, ServerInfo: redisnode.ServerInfo{
+	return NodeReport{Err: err, ServerInfo: redisinfo.ServerInfo{
 		FollowsSlot: g.info.cached().details.FollowsSlot, Server: g.lastServer()}}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -142,7 +143,7 @@ func (g *Guard) admitFor(ctx context.Context, batch *redisnode.Batch) (refusal, 
 	if refusal, err = g.admit(ctx, modeNormal, infoOf(batch)); refusal != nil || err != nil {
 		return refusal, err
 	}
-	id := redisnode.ParseReplication(batch.Replication).Identity
+	id := redisinfo.ParseReplication(batch.Replication).Identity
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if id != "" && id != g.lastID && !g.off {
@@ -168,7 +169,7 @@ func (g *Guard) requestInfo(batch *redisnode.Batch, id string) {
 func (g *Guard) checkReplication(
 	batch *redisnode.Batch, id string,
 ) (refusal error, outdated bool) {
-	state := redisnode.ParseReplication(batch.Replication)
+	state := redisinfo.ParseReplication(batch.Replication)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {

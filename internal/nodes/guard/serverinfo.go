@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -17,11 +19,11 @@ import (
 const maxInfoAge = 15 * time.Second
 
 var (
-	errSentinel = redisnode.Mark(errors.New("not usable: it is a sentinel, not a node. Name its"+
+	errSentinel = fault.Mark(errors.New("not usable: it is a sentinel, not a node. Name its"+
 		" group, as in redis://sentinel:26379?master_name=mymaster, or use redis.NewFailoverClient"),
-		redisnode.ErrWrongServer)
-	errCluster = redisnode.Mark(errors.New("not usable: it is a member of a Redis Cluster"),
-		redisnode.ErrWrongServer)
+		fault.ErrWrongServer)
+	errCluster = fault.Mark(errors.New("not usable: it is a member of a Redis Cluster"),
+		fault.ErrWrongServer)
 )
 
 // explainCluster says what to configure for a member of a cluster that the node cannot follow.
@@ -34,7 +36,7 @@ func explainCluster(prefix string) error {
 	err := fmt.Errorf("%w, which needs a hash tag in the key prefix%s. Set Prefix: %q in"+
 		" redlock.Config (for the command, -prefix '%[3]s'), and list the cluster once, in Addrs or"+
 		" Redis", errCluster, redisnode.EmptyTagNote(prefix), tagged)
-	return redisnode.Mark(err, redisnode.ErrNeedsHashTag)
+	return fault.Mark(err, redisnode.ErrNeedsHashTag)
 }
 
 // serverInfo caches what a node's server reports about itself, and whether the server is
@@ -56,8 +58,8 @@ type serverInfo struct {
 
 // serverState is the content of a serverInfo.
 type serverState struct {
-	details  redisnode.ServerInfo
-	id       redisnode.ServerID // of details.RunID
+	details  redisinfo.ServerInfo
+	id       redisinfo.ServerID // of details.RunID
 	known    bool
 	readAt   time.Duration // by the local monotonic clock
 	stale    bool          // must be read again before the next vote
@@ -138,7 +140,7 @@ func (s *serverInfo) refresh(ctx context.Context) (info infoReply, refusal, err 
 	if err != nil && !redisnode.IsErrorReply(err) {
 		return info, nil, err
 	}
-	if errors.Is(err, redisnode.ErrRefusesAll) { // such as a failed login, which is not about INFO
+	if errors.Is(err, fault.ErrRefusesAll) { // such as a failed login, which is not about INFO
 		s.invalidate()
 		return info, nil, err
 	}
@@ -167,7 +169,7 @@ func (s *serverInfo) refresh(ctx context.Context) (info infoReply, refusal, err 
 	if err == nil || !redisnode.IsUnsupported(err) {
 		s.details = details
 		s.backups.observe(details.Replicas, info.text, info.at.Mono)
-		s.id = redisnode.ServerIDOf(details.RunID)
+		s.id = redisinfo.ServerIDOf(details.RunID)
 		if s.refusal == nil {
 			s.refusedAt = info.at.Mono
 		}
@@ -198,7 +200,7 @@ func (s *serverInfo) setRefusal(refusal error) {
 }
 
 // describe calls the node's Describe, and recovers from a panic in its client.
-func (s *serverInfo) describe(ctx context.Context) (details redisnode.ServerInfo, err error) {
+func (s *serverInfo) describe(ctx context.Context) (details redisinfo.ServerInfo, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("the node's client panicked: %v", p)
@@ -221,7 +223,7 @@ type serverOwners struct {
 }
 
 // checkIndependent returns an error if a node with these facts is not independent of the others.
-func (s *serverOwners) checkIndependent(node int, details redisnode.ServerInfo) error {
+func (s *serverOwners) checkIndependent(node int, details redisinfo.ServerInfo) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.owners, func(_ string, owner int) bool { return owner == node })

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
@@ -22,7 +23,7 @@ type evictionWatch struct {
 // Once a client keeps spares on a node, it does so for good. Suppose that a lock gets its spare at
 // 03:00:00, and that the policy becomes noeviction at 03:00:01. If the release left the spare, the
 // name would stay taken for the clients that have not noticed the new policy yet.
-func (w *evictionWatch) observe(details redisnode.ServerInfo, err error) {
+func (w *evictionWatch) observe(details redisinfo.ServerInfo, err error) {
 	unread := !w.described && err != nil && !redisnode.DeniesInfo(err)
 	w.described = true
 	w.mayEvict = w.mayEvict || details.MayEvict || unread

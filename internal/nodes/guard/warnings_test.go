@@ -4,14 +4,14 @@ import (
 	"testing"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
 func TestAWeakerSetupGetsItsOwnWarning(t *testing.T) {
 	for want, change := range map[string]func(*route){
 		"is Dragonfly": func(r *route) {
-			r.describe = func(s *redisnode.ServerInfo) { s.Dragonfly = true }
+			r.describe = func(s *redisinfo.ServerInfo) { s.Dragonfly = true }
 		},
 		"without the dial hooks": func(r *route) { r.missesHooks = true },
 	} {

@@ -9,21 +9,21 @@ import (
 	"testing/synctest"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
 func TestARefusalOutlastsOnlyWhatSaysNothingNew(t *testing.T) {
 	t.Parallel()
 	alert := &net.OpError{Op: "remote error", Err: errors.New("tls: certificate required")}
-	unsafe := &redisnode.UnsafeError{Cause: "it denies INFO"}
+	unsafe := &fault.UnsafeError{Cause: "it denies INFO"}
 	for _, c := range []struct{ first, then, want error }{
 		{alert, io.EOF, alert},
 		{unsafe, guard.ErrNotContacted, unsafe},
 		{alert, unsafe, unsafe},
 		{unsafe, io.EOF, nil}, // a proxy whose server has stopped
 		{alert, syscall.ECONNREFUSED, nil},
-		{alert, redisnode.ErrTimeout, nil},
+		{alert, fault.ErrTimeout, nil},
 		{alert, nil, nil},
 	} {
 		var a access

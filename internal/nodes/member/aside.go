@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -22,7 +23,7 @@ type AsideAnswer struct {
 // ExecAside sends each node its element of commands, outside the queues and the restart guard. A
 // failure opens no circuit breaker and starts no backoff. A node that is known to fail is not
 // asked. ExecAside blocks as Survey does.
-func (g *Group) ExecAside(ctx context.Context, commands []*redisnode.Command) []AsideAnswer {
+func (g *Group) ExecAside(ctx context.Context, commands []*script.Command) []AsideAnswer {
 	return g.askAside(ctx, g.failures(), func(ctx context.Context, m *member) AsideAnswer {
 		return m.execAside(ctx, commands[m.index])
 	})
@@ -35,7 +36,7 @@ func (g *Group) ExecAside(ctx context.Context, commands []*redisnode.Command) []
 // and E return at 03:00:00, and that A is farther away. E's circuit breaker closes first, so D and
 // E would let a lock pass, although A answers and has an earlier list.
 func (g *Group) ExecEarly(
-	ctx context.Context, commands []*redisnode.Command, each func(int, AsideAnswer),
+	ctx context.Context, commands []*script.Command, each func(int, AsideAnswer),
 ) []AsideAnswer {
 	failures := g.failures()
 	if g.Len()-len(failures) >= g.Quorum() {
@@ -90,7 +91,7 @@ func (g *Group) askAside(
 }
 
 // execAside is ExecAside for one node.
-func (m *member) execAside(ctx context.Context, command *redisnode.Command) AsideAnswer {
+func (m *member) execAside(ctx context.Context, command *script.Command) AsideAnswer {
 	batch := redisnode.Batch{Calls: []redisnode.Call{{Command: command}}}
 	if err := m.sendAside(ctx, &batch); err != nil {
 		return AsideAnswer{Err: err}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
 	"github.com/quorumlock/quorumlock/internal/nodes/timing"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -18,7 +19,7 @@ const (
 )
 
 // ErrJoining is the error of every request to a joining node.
-var ErrJoining = redisnode.ErrJoining
+var ErrJoining = fault.ErrJoining
 
 // A breaker is the circuit breaker of a node. While it is open, requests fail at once, and probes
 // check whether the node is back. A probe is an empty batch, sent at growing intervals. Probes are

@@ -3,12 +3,12 @@ package member
 import (
 	"errors"
 
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // ErrStopped is the error of calls that were in progress when the Group was stopped.
-var ErrStopped = redisnode.Mark(errors.New("quorum: engine stopped"), redisnode.ErrClientClosed)
+var ErrStopped = fault.Mark(errors.New("quorum: engine stopped"), fault.ErrClientClosed)
 
 // A NodeErr is the reason why a node did not vote or answer.
 type NodeErr struct {

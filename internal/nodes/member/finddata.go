@@ -6,7 +6,6 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // NodeData says whether clients with the group's prefix have left data on a node.
@@ -20,7 +19,7 @@ type NodeData struct {
 // result has one element for each node.
 func (g *Group) FindData(ctx context.Context) []NodeData {
 	all := make([]NodeData, len(g.members))
-	commands := slices.Repeat([]*redisnode.Command{g.commands.FindKeys()}, len(g.members))
+	commands := slices.Repeat([]*script.Command{g.commands.FindKeys()}, len(g.members))
 	for i, answer := range g.ExecAside(ctx, commands) {
 		if answer.Err != nil {
 			all[i].Err = answer.Err

@@ -10,6 +10,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
 	"github.com/quorumlock/quorumlock/internal/nodes/timing"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
@@ -42,7 +43,7 @@ func TestTrialWritesAreRareUntilTheNodeRefusesSomething(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := fakenode.New("a:1")
 		g := newConnectedGroup(node)
-		write := []*redisnode.Command{g.commands.Roster("id", "jobs", time.Minute)}
+		write := []*script.Command{g.commands.Roster("id", "jobs", time.Minute)}
 		for _, step := range []struct {
 			name    string
 			do      func()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -18,8 +19,8 @@ func (n JoiningNode) Name() string { return string(n) }
 func (JoiningNode) Exec(context.Context, *redisnode.Batch) error { return ErrJoining }
 
 // Describe returns ErrJoining.
-func (JoiningNode) Describe(context.Context) (redisnode.ServerInfo, error) {
-	return redisnode.ServerInfo{}, ErrJoining
+func (JoiningNode) Describe(context.Context) (redisinfo.ServerInfo, error) {
+	return redisinfo.ServerInfo{}, ErrJoining
 }
 
 // Fresh returns false.

@@ -23,7 +23,7 @@ const (
 // A pendingRelease is a command that a node has yet to confirm: a release, the undoing of a swap,
 // or a result write.
 type pendingRelease struct {
-	command *redisnode.Command
+	command *script.Command
 	expires time.Time // when the key has expired by itself
 
 	// repliesNeeded is how many replies it takes until no earlier request can still be in transit.
@@ -53,7 +53,7 @@ type pendingReleases struct {
 
 // RetryRelease resends a release, or the undoing of a swap, in the background until the node
 // confirms it or the key expires. unsure says that an earlier request may still set the key.
-func (g *Group) RetryRelease(node int, command *redisnode.Command, expires time.Time, unsure bool) {
+func (g *Group) RetryRelease(node int, command *script.Command, expires time.Time, unsure bool) {
 	release := pendingRelease{command: command, expires: expires}
 	if unsure {
 		release.repliesNeeded = repliesIfUnsure
@@ -63,7 +63,7 @@ func (g *Group) RetryRelease(node int, command *redisnode.Command, expires time.
 
 // RetryResultWrite resends a result write in the background until the node confirms it or it
 // expires. Releases matter more, so result writes are dropped once the retry queue is half full.
-func (g *Group) RetryResultWrite(node int, command *redisnode.Command, expires time.Time) {
+func (g *Group) RetryResultWrite(node int, command *script.Command, expires time.Time) {
 	if p := &g.members[node].pending; !p.isHalfFull() {
 		p.add(pendingRelease{command: command, expires: expires}, minRetryDelay)
 	}

@@ -71,7 +71,7 @@ const (
 // the read. The read times out when the node has answered no read for NodeTimeout, so waiting
 // behind other reads is not a failure.
 func (g *Group) Read(
-	ctx context.Context, node int, command *redisnode.Command, kind ReadKind,
+	ctx context.Context, node int, command *script.Command, kind ReadKind,
 ) (reply string, err error) {
 	r := &readRequest{Request: Request{command: command}, weight: 1, urgent: kind&Urgent != 0}
 	if kind&Heavy != 0 {
@@ -84,7 +84,7 @@ func (g *Group) Read(
 // after the earlier requests about any of these keys. build makes the command for a budget of hash
 // fields, which follows the size of the node's batches. After repeated failures the budget is 0.
 func (g *Group) ReadMany(
-	ctx context.Context, node int, keys []string, build func(budget int) *redisnode.Command,
+	ctx context.Context, node int, keys []string, build func(budget int) *script.Command,
 ) (reply string, err error) {
 	q := &g.members[node].reads
 	q.m.mu.Lock()
@@ -93,7 +93,7 @@ func (g *Group) ReadMany(
 		func(key string) bool { return q.m.sender.byKey[key] == nil })
 	q.m.mu.Unlock()
 	for _, key := range busy {
-		turn := &readRequest{Request: Request{command: &redisnode.Command{Key: key}}}
+		turn := &readRequest{Request: Request{command: &script.Command{Key: key}}}
 		if _, err := q.read(ctx, turn); err != nil {
 			return "", err
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -207,7 +208,7 @@ func (m *member) report(ctx context.Context) (_ guard.NodeReport, answered bool)
 	r.Latency = latency
 	// A migration is reported first, because it is also the cause of a quarantine. Neither waiting
 	// nor starting the service helps a node that refuses writes.
-	isNew := errors.Is(r.Err, redisnode.ErrUnused) || errors.As(r.Err, new(*guard.WaitError))
+	isNew := errors.Is(r.Err, fault.ErrUnused) || errors.As(r.Err, new(*guard.WaitError))
 	newAndRefusesWrites := isNew && writeErr != nil
 	if redisnode.IsMigrating(writeErr) || r.Err == nil || newAndRefusesWrites {
 		r.Err = writeErr
@@ -248,7 +249,7 @@ func (m *member) recordTrial(refusal error) error {
 	if prefix := m.settings.Prefix; redisnode.HasCode(refusal, "CROSSSLOT") {
 		refusal = fmt.Errorf("not usable: it spreads keys over several shards (%w). Give the key"+
 			" prefix a hash tag: set Prefix: %q", refusal, redisnode.SuggestPrefix(prefix))
-		refusal = redisnode.Mark(refusal, redisnode.ErrNeedsHashTag)
+		refusal = fault.Mark(refusal, redisnode.ErrNeedsHashTag)
 	}
 	if refusal == nil {
 		m.acceptIfAdmitted()

@@ -5,16 +5,19 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // Errors of requests that got no reply. They do not wrap context errors, because a caller would
 // mistake those for its own deadline.
 var (
-	errNodeTimeout = redisnode.ErrTimeout
-	errUnsent      = redisnode.Mark(errors.New("not sent in time: the node is not keeping up"),
-		redisnode.ErrNoAnswer)
-	errClosed = redisnode.ErrClientClosed
+	errNodeTimeout = fault.ErrTimeout
+	errUnsent      = fault.Mark(errors.New("not sent in time: the node is not keeping up"),
+		fault.ErrNoAnswer)
+	errClosed = fault.ErrClientClosed
 )
 
 // IsTimeout reports whether err says that a node did not answer in time, or that the request could
@@ -25,7 +28,7 @@ func IsTimeout(err error) bool {
 
 // A Request is one command to one node. It must not be copied or changed after it is submitted.
 type Request struct {
-	command   *redisnode.Command
+	command   *script.Command
 	to        Receiver
 	deadline  time.Duration // a timestamp: the time since the group was created
 	node      int16         // the node's index
@@ -51,7 +54,7 @@ const sendNow = -1
 // NewRequest returns a request that asks for no vote. Until notBefore, the request is sent only
 // together with other requests. notBefore, which may be 0, and deadline are timestamps.
 func NewRequest(
-	to Receiver, node int, command *redisnode.Command, notBefore, deadline time.Duration,
+	to Receiver, node int, command *script.Command, notBefore, deadline time.Duration,
 ) Request {
 	return Request{command: command, to: to, node: int16(node), deadline: deadline,
 		notBefore: notBefore, unordered: command.Script.Unordered}
@@ -60,7 +63,7 @@ func NewRequest(
 // NewVoteRequest returns a request for a node's vote, which the restart guard checks. deadline is a
 // timestamp.
 func NewVoteRequest(
-	to Receiver, node int, command *redisnode.Command, deadline time.Duration,
+	to Receiver, node int, command *script.Command, deadline time.Duration,
 ) Request {
 	return Request{command: command, to: to, node: int16(node), deadline: deadline, guarded: true}
 }
@@ -87,7 +90,7 @@ type Answer struct {
 
 	unsent bool // the node never saw the request
 
-	Server redisnode.ServerID // that sent Reply, if the restart guard has checked that
+	Server redisinfo.ServerID // that sent Reply, if the restart guard has checked that
 }
 
 // answerOf returns the answer to a call whose batch has ended with batchErr.

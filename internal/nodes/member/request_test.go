@@ -22,7 +22,7 @@ func TestWhichRepliesOfAFailedBatchCount(t *testing.T) {
 		{script.Release, redisnode.Call{Reply: "+"}, Answer{Reply: "+"}},
 		{script.Inspect, redisnode.Call{Err: errors.New("NOSCRIPT")}, Answer{Err: io.EOF}},
 	} {
-		c.call.Command = &redisnode.Command{Script: c.script}
+		c.call.Command = &script.Command{Script: c.script}
 		if got := answerOf(&c.call, io.EOF); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", c.script.Name, got, c.want)
 		}

@@ -9,7 +9,6 @@ import (
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // This file is one check: it reads the recorded lists, and decides what follows from them.
@@ -194,7 +193,7 @@ const nodeNameLength = 10
 // read sends lists.lua to each node that is not failing. The call records the list of the previous
 // reading, which may be nil, on the nodes that answered then.
 func (w *Watch) read(ctx context.Context, previous *listReading, s script.Standing) *listReading {
-	commands := make([]*redisnode.Command, w.nodes.Len())
+	commands := make([]*script.Command, w.nodes.Len())
 	var field, details string
 	if previous != nil {
 		field, details = encodeList(previous.nodes, w.identity)

@@ -11,15 +11,16 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 // This file lets locks pass, or refuses them. A new client checks the lists while it connects and
 // bids. Later locks only load one pointer.
 
 var (
-	errUnchecked = redisnode.Mark(errors.New("timeout: has not shown the other clients' lists of"+
-		" nodes yet"), redisnode.ErrTimeout)
+	errUnchecked = fault.Mark(errors.New("timeout: has not shown the other clients' lists of"+
+		" nodes yet"), fault.ErrTimeout)
 	errPending = errors.New("has not answered yet")
 )
 
@@ -90,9 +91,9 @@ func (w *Watch) open(s standing) {
 func (w *Watch) publish(s standing) {
 	var refusal error
 	if s.waits() {
-		refusal = redisnode.Mark(fmt.Errorf("another list of nodes came first: %s, and this client"+
+		refusal = fault.Mark(fmt.Errorf("another list of nodes came first: %s, and this client"+
 			" has %s", s.rival, strings.Join(slices.Sorted(slices.Values(w.addrs)), ", ")),
-			redisnode.ErrOtherList)
+			fault.ErrOtherList)
 	}
 	w.refusal.Store(&refusal)
 	w.signal()
@@ -109,7 +110,7 @@ func (w *Watch) signal() {
 // Suppose that a service has the nodes A, B and C, and that a new client has A, D and E. D and E
 // can grant it a lock before A has shown the service's list. So the answers of a majority suffice
 // only if other clients grant with the same list. Otherwise the read waits for the minority.
-func (w *Watch) firstRead(ctx context.Context, commands []*redisnode.Command) *listReading {
+func (w *Watch) firstRead(ctx context.Context, commands []*script.Command) *listReading {
 	began := time.Now()
 	var mu sync.Mutex // guards answers
 	answers := slices.Repeat([]member.AsideAnswer{{Err: errPending}}, w.nodes.Len())

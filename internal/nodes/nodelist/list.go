@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -43,7 +44,7 @@ func (l List) Difference() string {
 }
 
 // Remedy says what an unsafe list means, and what the operator should do.
-const Remedy = redisnode.OtherListRemedy
+const Remedy = fault.OtherListRemedy
 
 // Warning describes an unsafe list and the remedy.
 func (l List) Warning() string { return l.Difference() + ": " + Remedy }

@@ -6,7 +6,8 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // If two addresses lead to one server, the restart guard lets only one of their nodes use it at a
@@ -16,9 +17,9 @@ import (
 // RejectDuplicate replaces a node's answer with an error if its server has already replied for
 // another node, and reports whether it did. serverOf returns the server that has replied for a node.
 func RejectDuplicate(
-	nodes *member.Group, node int, got *member.Answer, serverOf func(node int) redisnode.ServerID,
+	nodes *member.Group, node int, got *member.Answer, serverOf func(node int) redisinfo.ServerID,
 ) bool {
-	if got.Server == 0 || got.Server == redisnode.UnknownServer {
+	if got.Server == 0 || got.Server == redisinfo.UnknownServer {
 		return false
 	}
 	for other := range nodes.Len() {
@@ -37,16 +38,16 @@ type duplicateFilter struct {
 	*Round
 
 	serversMu sync.Mutex
-	servers   []redisnode.ServerID // by node
+	servers   []redisinfo.ServerID // by node
 }
 
 // receiverFor returns the receiver of the round's requests for a command.
-func (r *Round) receiverFor(command *redisnode.Command) member.Receiver {
+func (r *Round) receiverFor(command *script.Command) member.Receiver {
 	n := r.Nodes.Len()
 	if n == 1 || !command.Script.NeedsKey {
 		return r
 	}
-	return &duplicateFilter{Round: r, servers: make([]redisnode.ServerID, n)}
+	return &duplicateFilter{Round: r, servers: make([]redisinfo.ServerID, n)}
 }
 
 // Receive passes an answer on to the round, or an error if its server has already replied.
@@ -61,4 +62,4 @@ func (f *duplicateFilter) Receive(req *member.Request, got member.Answer) {
 }
 
 // serverOf returns the server that has replied for a node, or 0. f.serversMu must be held.
-func (f *duplicateFilter) serverOf(node int) redisnode.ServerID { return f.servers[node] }
+func (f *duplicateFilter) serverOf(node int) redisinfo.ServerID { return f.servers[node] }

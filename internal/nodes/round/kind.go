@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -38,6 +38,6 @@ func MajorityDecided(t vote.Tally, nodes int) bool {
 
 // A Receipt says which process has executed a request, and when by its own clock.
 type Receipt struct {
-	Server redisnode.ServerID
+	Server redisinfo.ServerID
 	Time   time.Duration
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -71,7 +70,7 @@ var noKeyReply = string(rune(script.NoKey))
 
 // Send sends the command to the nodes in asked. Nodes in unknown count as failed, because they may
 // have the key. All other nodes count as not having the key.
-func (r *Round) Send(command *redisnode.Command, asked, unknown vote.Set, timeout time.Duration) {
+func (r *Round) Send(command *script.Command, asked, unknown vote.Set, timeout time.Duration) {
 	r.SendWith(command, asked, unknown, timeout, Options{})
 }
 
@@ -83,7 +82,7 @@ type Options struct {
 
 // SendWith is Send with options.
 func (r *Round) SendWith(
-	command *redisnode.Command, asked, unknown vote.Set, timeout time.Duration, opts Options,
+	command *script.Command, asked, unknown vote.Set, timeout time.Duration, opts Options,
 ) {
 	n := r.Nodes.Len()
 	if n <= len(r.storage) {
@@ -129,7 +128,7 @@ func (r *Round) SendWith(
 
 // Start sends the command, and returns a channel that is closed when the outcome is decided.
 func (r *Round) Start(
-	ctx context.Context, command *redisnode.Command, asked, unknown vote.Set, timeout time.Duration,
+	ctx context.Context, command *script.Command, asked, unknown vote.Set, timeout time.Duration,
 ) <-chan struct{} {
 	decided := make(chan struct{})
 	r.Context = ctx
@@ -141,7 +140,7 @@ func (r *Round) Start(
 // Run sends the command and blocks until the outcome is decided, for at most the timeout. It
 // returns an error if ctx ends or the group is stopped first. Later answers are still counted.
 func (r *Round) Run(
-	ctx context.Context, command *redisnode.Command, asked, unknown vote.Set, timeout time.Duration,
+	ctx context.Context, command *script.Command, asked, unknown vote.Set, timeout time.Duration,
 ) error {
 	decided := r.Start(ctx, command, asked, unknown, timeout)
 	return r.Nodes.Await(ctx, decided, nil)
@@ -149,7 +148,7 @@ func (r *Round) Run(
 
 // ReadAll sends a read to all nodes, and blocks until they have answered, but only briefly for a
 // silent minority. The kind must be decided by MajorityAnswered. For the error, see Run.
-func (r *Round) ReadAll(ctx context.Context, command *redisnode.Command) error {
+func (r *Round) ReadAll(ctx context.Context, command *script.Command) error {
 	began := time.Now()
 	complete := make(chan struct{})
 	r.Complete = func(*Round) { close(complete) }

@@ -53,8 +53,9 @@
 //	claim's pause  2 ms, doubling to 50 ms;     the tick is claimed again       claim.Claimer
 //	               longer after a split vote
 //
-// The packages are internal/nodes/member, internal/redis/redisnode and schedule/internal/tick/claim. The
-// waits of a claim also depend on its tick, so timing.go in that last package derives them.
+// The packages are internal/nodes/member, internal/redis/redisnode and
+// schedule/internal/tick/claim. The waits of a claim also depend on its tick, so timing.go in that
+// last package derives them.
 //
 // # How they meet
 //

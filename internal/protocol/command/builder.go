@@ -8,7 +8,6 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // A Builder makes the commands of one client. Its methods may be called concurrently.
@@ -99,11 +98,11 @@ type commonCache[P comparable] struct {
 
 type cachedCommon[P comparable] struct {
 	params P
-	redisnode.Common
+	script.Common
 }
 
 // get returns the Common for params. It calls build if params differ from those of the last call.
-func (c *commonCache[P]) get(params P, build func() redisnode.Common) *redisnode.Common {
+func (c *commonCache[P]) get(params P, build func() script.Common) *script.Common {
 	last := c.last.Load()
 	if last == nil || last.params != params {
 		last = &cachedCommon[P]{params, build()}
@@ -114,8 +113,8 @@ func (c *commonCache[P]) get(params P, build func() redisnode.Common) *redisnode
 
 // newCommand makes a command for a script that handles one lock per call. args are all of the
 // script's keys, followed by all of its arguments.
-func newCommand(s *script.Script, key string, args ...any) *redisnode.Command {
-	return &redisnode.Command{Script: s, Key: key, Own: args}
+func newCommand(s *script.Script, key string, args ...any) *script.Command {
+	return &script.Command{Script: s, Key: key, Own: args}
 }
 
 // ceilMillis returns d in milliseconds. It rounds up, because a key may expire later than its

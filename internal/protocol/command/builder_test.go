@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // Acquires share a call if they differ only in the lock, even if an acquire with another TTL was
@@ -13,7 +13,7 @@ func TestWhichAcquiresShareACall(t *testing.T) {
 	t.Parallel()
 	b := NewBuilder("", time.Minute)
 	token, proposed := "ql1:me/1", uint64(7)
-	acquire := func(name string, ttl time.Duration) *redisnode.Command {
+	acquire := func(name string, ttl time.Duration) *script.Command {
 		return b.Acquire(new(AcquireBuffer), name, &token, ttl, &proposed)
 	}
 	first := acquire("a", time.Second)
@@ -23,7 +23,7 @@ func TestWhichAcquiresShareACall(t *testing.T) {
 	later := acquire("b", time.Second)
 	for _, tc := range []struct {
 		name         string
-		other        *redisnode.Command
+		other        *script.Command
 		share        bool
 		ttl, largest string // of other
 	}{
@@ -46,13 +46,13 @@ func TestWhichAcquiresShareACall(t *testing.T) {
 func TestWhichTicksShareACall(t *testing.T) {
 	t.Parallel()
 	b := NewBuilder("", time.Minute)
-	claim := func(tick int64, retention time.Duration, leave bool) *redisnode.Command {
+	claim := func(tick int64, retention time.Duration, leave bool) *script.Command {
 		var buf AcquireBuffer
 		b.AsClaim(&buf, time.Second, tick, retention, leave)
 		return &buf.Command
 	}
 	firstClaim := claim(1000, time.Hour, false)
-	for name, other := range map[string]*redisnode.Command{
+	for name, other := range map[string]*script.Command{
 		"scheduled time": claim(2000, time.Hour, false),
 		"mode":           claim(1000, time.Hour, true),
 		"retention":      claim(1000, 2*time.Hour, false),
@@ -65,7 +65,7 @@ func TestWhichTicksShareACall(t *testing.T) {
 		t.Error("two claims for one scheduled time do not share a call")
 	}
 
-	commit := func(name string, tick int64, state string) *redisnode.Command {
+	commit := func(name string, tick int64, state string) *script.Command {
 		return b.Commit(name, "", 0, CommitParams{Tick: tick, State: state})
 	}
 	first := commit("a", 1000, "run")

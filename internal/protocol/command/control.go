@@ -3,14 +3,13 @@ package command
 import (
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // PollControls returns the command that reads the stamp of the control records.
-func (b *Builder) PollControls() *redisnode.Command { return b.control("poll") }
+func (b *Builder) PollControls() *script.Command { return b.control("poll") }
 
 // GetControls returns the command that reads the given control records; no keys means all.
-func (b *Builder) GetControls(keys []script.ControlKey) *redisnode.Command {
+func (b *Builder) GetControls(keys []script.ControlKey) *script.Command {
 	c := b.control("get")
 	for _, key := range keys {
 		c.Own = append(c.Own, key.Field())
@@ -19,23 +18,23 @@ func (b *Builder) GetControls(keys []script.ControlKey) *redisnode.Command {
 }
 
 // GetChanges returns the command that reads the control records that were written since a stamp.
-func (b *Builder) GetChanges(stamp int64) *redisnode.Command {
+func (b *Builder) GetChanges(stamp int64) *script.Command {
 	c := b.control("since")
 	c.Own = append(c.Own, stamp)
 	return c
 }
 
 // PutControls returns the command that writes control records.
-func (b *Builder) PutControls(records []script.Control) *redisnode.Command {
+func (b *Builder) PutControls(records []script.Control) *script.Command {
 	return withRecords(b.control("put"), records)
 }
 
 // CopyControls is like PutControls, for records that other nodes have taken.
-func (b *Builder) CopyControls(records []script.Control) *redisnode.Command {
+func (b *Builder) CopyControls(records []script.Control) *script.Command {
 	return withRecords(b.control("copy"), records)
 }
 
-func withRecords(c *redisnode.Command, records []script.Control) *redisnode.Command {
+func withRecords(c *script.Command, records []script.Control) *script.Command {
 	for _, record := range records {
 		c.Own = append(c.Own, record.Field(), record.Value())
 	}
@@ -44,7 +43,7 @@ func withRecords(c *redisnode.Command, records []script.Control) *redisnode.Comm
 
 // AddJobs returns the command that adds jobs to a node's job list. seen returns when a job was last
 // announced, in ms.
-func (b *Builder) AddJobs(names []string, seen func(name string) int64) *redisnode.Command {
+func (b *Builder) AddJobs(names []string, seen func(name string) int64) *script.Command {
 	c := b.control("list")
 	c.Own = append(c.Own, ceilMillis(keyspace.JobTTL))
 	for _, name := range names {
@@ -53,7 +52,7 @@ func (b *Builder) AddJobs(names []string, seen func(name string) int64) *redisno
 	return c
 }
 
-func (b *Builder) control(mode string) *redisnode.Command {
+func (b *Builder) control(mode string) *script.Command {
 	return newCommand(script.ControlRecords, b.controlKey.(string),
 		b.controlKey, b.Keys.Jobs(), mode, ceilMillis(ControlTTL), b.Keys.ControlChannel())
 }

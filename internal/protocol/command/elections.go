@@ -5,7 +5,6 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // electionListTTL is how long an election stays listed after its last Elector has stopped, so that
@@ -13,13 +12,13 @@ import (
 const electionListTTL = 24 * time.Hour
 
 // AnnounceElection returns the command that adds an election to the list of elections.
-func (b *Builder) AnnounceElection(name string) *redisnode.Command {
+func (b *Builder) AnnounceElection(name string) *script.Command {
 	key := b.Keys.Lock(keyspace.Elections)
 	return newCommand(script.Elections, key, key, name, ceilMillis(electionListTTL))
 }
 
 // ListElections is like ListJobs, for the list of elections.
-func (b *Builder) ListElections(after script.ListedJob) *redisnode.Command {
+func (b *Builder) ListElections(after script.ListedJob) *script.Command {
 	key := b.Keys.Lock(keyspace.Elections)
 	return newCommand(script.Jobs, key, key, after.Score, after.Name)
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // ListsParams are the arguments of lists.lua. With a zero Name the command writes nothing.
@@ -18,7 +17,7 @@ type ListsParams struct {
 }
 
 // Lists returns the command that records the client's list of nodes and reads all lists.
-func (b *Builder) Lists(p ListsParams) *redisnode.Command {
+func (b *Builder) Lists(p ListsParams) *script.Command {
 	key := b.Keys.Lock(keyspace.Lists)
 	return newCommand(script.Lists, key,
 		key, p.Name, p.Field, p.Date.Milliseconds(), p.Details, ceilMillis(p.Lifetime),
@@ -32,7 +31,7 @@ var DataKeys = [...]string{
 }
 
 // FindKeys returns the command that reports which of DataKeys exist.
-func (b *Builder) FindKeys() *redisnode.Command {
+func (b *Builder) FindKeys() *script.Command {
 	var keys []any
 	for _, name := range DataKeys {
 		keys = append(keys, b.Keys.Lock(name))

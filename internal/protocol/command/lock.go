@@ -5,13 +5,12 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // An AcquireBuffer holds an acquire command and the values that its arguments point to, so that
 // both need only one allocation.
 type AcquireBuffer struct {
-	redisnode.Command
+	script.Command
 	counter string
 	own     [4]any
 }
@@ -20,12 +19,12 @@ type AcquireBuffer struct {
 // The command keeps the pointers token and proposed, and reads them when it is sent.
 func (b *Builder) Acquire(
 	buf *AcquireBuffer, name string, token *string, ttl time.Duration, proposed *uint64,
-) *redisnode.Command {
+) *script.Command {
 	params := acquireParams{ttl, b.largest.Load()}
-	common := b.acquires.get(params, func() redisnode.Common {
+	common := b.acquires.get(params, func() script.Common {
 		return b.acquireCommon(params, params.largest.counterTTL)
 	})
-	buf.Command = redisnode.Command{Script: script.Acquire, Key: b.Keys.Lock(name), Common: common}
+	buf.Command = script.Command{Script: script.Acquire, Key: b.Keys.Lock(name), Common: common}
 	buf.counter = b.Keys.Counter(name)
 	buf.own = [...]any{&buf.Key, &buf.counter, token, proposed}
 	buf.Own = buf.own[:]
@@ -40,8 +39,8 @@ type acquireParams struct {
 
 // acquireCommon returns the keys and arguments that follow the lock's own in an acquire. more are
 // the additional arguments of a claim, or of a waiting client.
-func (b *Builder) acquireCommon(p acquireParams, counterTTL any, more ...any) redisnode.Common {
-	return redisnode.Common{Keys: []any{b.nodeKey}, Args: append([]any{ceilMillis(p.ttl),
+func (b *Builder) acquireCommon(p acquireParams, counterTTL any, more ...any) script.Common {
+	return script.Common{Keys: []any{b.nodeKey}, Args: append([]any{ceilMillis(p.ttl),
 		b.allowance, b.floorAge, counterTTL, "", b.maxTTL, p.largest.millis}, more...)}
 }
 
@@ -64,7 +63,7 @@ func (b *Builder) AsAwait(buf *AcquireBuffer, name string, ttl time.Duration, w 
 
 // Leave returns the command that removes a waiter from the wait queue. Unless the waiter has won,
 // a node on which the lock is free notifies the next one.
-func (b *Builder) Leave(name string, w Waiter, won bool) *redisnode.Command {
+func (b *Builder) Leave(name string, w Waiter, won bool) *script.Command {
 	key, event := b.Keys.Lock(name), ""
 	if !won {
 		event = w.Channel + strconv.FormatInt(w.Since, 10)
@@ -76,19 +75,19 @@ func (b *Builder) Leave(name string, w Waiter, won bool) *redisnode.Command {
 // keepCounter, the command also renews the lock's fencing counter.
 func (b *Builder) Extend(
 	name, token string, ttl time.Duration, keepCounter bool,
-) *redisnode.Command {
+) *script.Command {
 	counterTTL := any("0")
 	if keepCounter {
 		counterTTL = b.largest.Load().counterTTL
 	}
 	key := b.Keys.Lock(name)
-	return &redisnode.Command{Script: script.Extend, Key: key,
+	return &script.Command{Script: script.Extend, Key: key,
 		Own:    []any{key, b.Keys.Counter(name), token},
-		Common: &redisnode.Common{Args: []any{ceilMillis(ttl), counterTTL}}}
+		Common: &script.Common{Args: []any{ceilMillis(ttl), counterTTL}}}
 }
 
 // Raise returns the command that raises a lock's fencing counter to the fencing token.
-func (b *Builder) Raise(name, token string, fencing uint64) *redisnode.Command {
+func (b *Builder) Raise(name, token string, fencing uint64) *script.Command {
 	key := b.Keys.Lock(name)
 	return newCommand(script.Raise, key,
 		key, b.Keys.Counter(name), token, fencing, b.largest.Load().counterTTL)
@@ -96,29 +95,29 @@ func (b *Builder) Raise(name, token string, fencing uint64) *redisnode.Command {
 
 // A ReleaseBuffer is like an AcquireBuffer, for a release.
 type ReleaseBuffer struct {
-	command      redisnode.Command
+	command      script.Command
 	token, queue string
 	own          [3]any
 }
 
 // The arguments that most releases share.
 var (
-	releaseNow      = &redisnode.Common{Args: []any{"0", ""}}
-	releaseSilently = &redisnode.Common{Args: []any{"0", "silent"}}
+	releaseNow      = &script.Common{Args: []any{"0", ""}}
+	releaseSilently = &script.Common{Args: []any{"0", "silent"}}
 )
 
 // Release builds in buf the command that releases a lock if the key still has this owner token. If
 // keep is positive, the key stays for that long. A silent release notifies no waiting client.
 func (b *Builder) Release(
 	buf *ReleaseBuffer, name, token string, keep time.Duration, silent bool,
-) *redisnode.Command {
+) *script.Command {
 	c := &buf.command
-	*c = redisnode.Command{Script: script.Release, Key: b.Keys.Lock(name), Common: releaseNow}
+	*c = script.Command{Script: script.Release, Key: b.Keys.Lock(name), Common: releaseNow}
 	switch {
 	case keep > 0 && silent:
-		c.Common = &redisnode.Common{Args: []any{ceilMillis(keep), "silent"}}
+		c.Common = &script.Common{Args: []any{ceilMillis(keep), "silent"}}
 	case keep > 0:
-		c.Common = &redisnode.Common{Args: []any{ceilMillis(keep), ""}}
+		c.Common = &script.Common{Args: []any{ceilMillis(keep), ""}}
 	case silent:
 		c.Common = releaseSilently
 	}
@@ -131,7 +130,7 @@ func (b *Builder) Release(
 
 // Forget returns the command that raises a node's token floor, and deletes the fencing counters of
 // up to script.MaxMany free locks that are below it.
-func (b *Builder) Forget(names []string, floor int64) *redisnode.Command {
+func (b *Builder) Forget(names []string, floor int64) *script.Command {
 	args := make([]any, 2*len(names)+2)
 	args[0] = b.nodeKey
 	for i, name := range names {
@@ -144,15 +143,15 @@ func (b *Builder) Forget(names []string, floor int64) *redisnode.Command {
 
 // Swap returns the command that changes a lock's owner token. As a vote request, it does so only on
 // a node that may vote.
-func (b *Builder) Swap(name, from, to string, ttl time.Duration) *redisnode.Command {
+func (b *Builder) Swap(name, from, to string, ttl time.Duration) *script.Command {
 	key, largest := b.Keys.Lock(name), b.largest.Load()
 	common := b.acquireCommon(acquireParams{ttl, largest}, largest.counterTTL)
-	return &redisnode.Command{Script: script.Swap, Key: key,
+	return &script.Command{Script: script.Swap, Key: key,
 		Own: []any{key, b.Keys.Counter(name), from, to}, Common: &common}
 }
 
 // Inspect returns the command that reads a lock's holder and fencing counter.
-func (b *Builder) Inspect(name string) *redisnode.Command {
+func (b *Builder) Inspect(name string) *script.Command {
 	key := b.Keys.Lock(name)
 	return newCommand(script.Inspect, key, key, b.Keys.Counter(name))
 }

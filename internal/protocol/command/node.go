@@ -4,14 +4,14 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // An Admission holds the arguments of admit.lua, which describes them.
 type Admission struct {
 	Mode          string
-	State         redisnode.Replication
+	State         redisinfo.Replication
 	TrustReplicas bool          // the node does not count its Redis replicas
 	Extra         time.Duration // lengthens the quarantine of a node that may have an old primary
 	Overlap       time.Duration // how long a replaced primary can keep voting
@@ -23,7 +23,7 @@ type Admission struct {
 }
 
 // Admit returns the command that determines when a node's dataset may start to vote.
-func (b *Builder) Admit(a Admission) *redisnode.Command {
+func (b *Builder) Admit(a Admission) *script.Command {
 	replicas := any(a.State.Replicas)
 	if a.TrustReplicas {
 		replicas = ""
@@ -45,25 +45,25 @@ func flag(set bool) string {
 // Recount returns the command that checks a primary without the majority of its servers. The
 // arguments are those of recount.lua.
 func (b *Builder) Recount(
-	mode string, extra time.Duration, r redisnode.Replication, process string,
-) *redisnode.Command {
+	mode string, extra time.Duration, r redisinfo.Replication, process string,
+) *script.Command {
 	return newCommand(script.Recount, b.nodeKey.(string), b.nodeKey, mode, ceilMillis(extra),
 		r.Identity, r.PreviousIdentity, r.Replicas, process)
 }
 
 // Writable returns a command that changes nothing, but fails on a node that refuses every lock.
 // Such a node answers, but cannot vote.
-func (b *Builder) Writable() *redisnode.Command {
+func (b *Builder) Writable() *script.Command {
 	key := b.Keys.Counter(keyspace.WriteProbe)
 	return newCommand(script.Writable, key, key, b.nodeKey)
 }
 
 // Time returns a command that changes nothing and whose reply has the node's time. It extends a
 // lock that does not exist.
-func (b *Builder) Time() *redisnode.Command {
+func (b *Builder) Time() *script.Command {
 	const keepCounter = false
 	return b.Extend(keyspace.TimeProbe, "", time.Millisecond, keepCounter)
 }
 
 // Ping returns a small command that changes nothing. It inspects a lock that does not exist.
-func (b *Builder) Ping() *redisnode.Command { return b.Inspect(keyspace.ReadProbe) }
+func (b *Builder) Ping() *script.Command { return b.Inspect(keyspace.ReadProbe) }

@@ -3,13 +3,12 @@ package command
 import (
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // Result returns the command that stores the result of a run. tick is the scheduled time in ms.
 func (b *Builder) Result(
 	job string, schedule script.StoredSchedule, tick int64, result script.RunResult,
-) *redisnode.Command {
+) *script.Command {
 	return b.jobWrite(script.Result, b.jobList(), job, tick, result.String(), schedule.String(), job)
 }
 
@@ -23,7 +22,7 @@ type AnnounceParams struct {
 // Announce returns the command that stores a job's schedule.
 func (b *Builder) Announce(
 	job string, schedule script.StoredSchedule, p AnnounceParams,
-) *redisnode.Command {
+) *script.Command {
 	mode := ""
 	by := ""
 	listAs := job
@@ -40,40 +39,40 @@ func (b *Builder) Announce(
 }
 
 // Hold returns the command that keeps a job's ticks from being pruned. All times are in ms.
-func (b *Builder) Hold(job string, first, last, ttl int64) *redisnode.Command {
-	return b.jobWrite(script.Hold, new(redisnode.Common), job, first, last, ttl)
+func (b *Builder) Hold(job string, first, last, ttl int64) *script.Command {
+	return b.jobWrite(script.Hold, new(script.Common), job, first, last, ttl)
 }
 
 // Unrecorded returns the command that counts ticks without a record.
-func (b *Builder) Unrecorded(job string, s script.PrunedSpan, interval int64) *redisnode.Command {
-	return b.jobWrite(script.Unrecorded, new(redisnode.Common), job, s.String(), interval)
+func (b *Builder) Unrecorded(job string, s script.PrunedSpan, interval int64) *script.Command {
+	return b.jobWrite(script.Unrecorded, new(script.Common), job, s.String(), interval)
 }
 
 // Waiting returns the command that replaces the list of a job's waiting ticks.
-func (b *Builder) Waiting(job, ticks string) *redisnode.Command {
-	return b.jobWrite(script.Waiting, new(redisnode.Common), job, ticks)
+func (b *Builder) Waiting(job, ticks string) *script.Command {
+	return b.jobWrite(script.Waiting, new(script.Common), job, ticks)
 }
 
 // Retry returns the command that stores the last failed call of a run.
-func (b *Builder) Retry(job string, tick int64, retry script.Retry) *redisnode.Command {
-	return b.jobWrite(script.StoreRetry, new(redisnode.Common), job, tick, retry.String())
+func (b *Builder) Retry(job string, tick int64, retry script.Retry) *script.Command {
+	return b.jobWrite(script.StoreRetry, new(script.Common), job, tick, retry.String())
 }
 
 // Owed returns the command that writes to the field owed or givenup of a job.
-func (b *Builder) Owed(job, field, value string) *redisnode.Command {
-	return b.jobWrite(script.Owed, new(redisnode.Common), job, field, value)
+func (b *Builder) Owed(job, field, value string) *script.Command {
+	return b.jobWrite(script.Owed, new(script.Common), job, field, value)
 }
 
 // jobWrite returns a command that writes to a job's hash. It stays in order only with other such
 // commands of the job, so it never waits for a command about a lock.
 func (b *Builder) jobWrite(
-	s *script.Script, common *redisnode.Common, job string, args ...any,
-) *redisnode.Command {
+	s *script.Script, common *script.Common, job string, args ...any,
+) *script.Command {
 	key := b.Keys.Job(job)
-	return &redisnode.Command{Script: s, Key: key, Common: common, Own: append([]any{key}, args...)}
+	return &script.Command{Script: s, Key: key, Common: common, Own: append([]any{key}, args...)}
 }
 
 // jobList returns the key and the TTL of the list of jobs.
-func (b *Builder) jobList() *redisnode.Common {
-	return &redisnode.Common{Keys: []any{b.Keys.Jobs()}, Args: []any{ceilMillis(keyspace.JobTTL)}}
+func (b *Builder) jobList() *script.Common {
+	return &script.Common{Keys: []any{b.Keys.Jobs()}, Args: []any{ceilMillis(keyspace.JobTTL)}}
 }

@@ -5,12 +5,11 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // Roster returns the command that lists a replica with the summary of its jobs, and reads the other
 // replicas. An empty summary removes the replica.
-func (b *Builder) Roster(id, summary string, lifetime time.Duration) *redisnode.Command {
+func (b *Builder) Roster(id, summary string, lifetime time.Duration) *script.Command {
 	key := b.Keys.Lock(keyspace.Roster)
 	return newCommand(script.Roster, key, key, id, summary, ceilMillis(lifetime))
 }
@@ -22,7 +21,7 @@ type TickID struct {
 }
 
 // Peek returns the command that reads up to script.MaxPeeks ticks, and with locks their run locks.
-func (b *Builder) Peek(ticks []TickID, locks bool) *redisnode.Command {
+func (b *Builder) Peek(ticks []TickID, locks bool) *script.Command {
 	args, mode := make([]any, 0, 3*len(ticks)+1), ""
 	for _, t := range ticks {
 		args = append(args, b.Keys.Job(t.Job), b.Keys.Lock(keyspace.RunLock+t.Job))

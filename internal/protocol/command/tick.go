@@ -7,7 +7,6 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // claimParams determine the arguments that a claim shares with other claims.
@@ -30,7 +29,7 @@ func (b *Builder) AsClaim(
 	}
 	p := claimParams{acquireParams{ttl, b.largest.Load()}, retention, tick, leave}
 	buf.Script = script.Claim
-	buf.Common = b.claims.get(p, func() redisnode.Common {
+	buf.Common = b.claims.get(p, func() script.Common {
 		nameStart := len(b.Keys) + len(keyspace.ClaimLock) + 1
 		common := b.acquireCommon(p.acquireParams, ceilMillis(retention+counterRenewalStep),
 			tick, mode, nameStart)
@@ -48,13 +47,13 @@ type CommitParams struct {
 }
 
 // Commit returns the command that records a tick. name, token and fencing are those of the claim.
-func (b *Builder) Commit(name, token string, fencing uint64, p CommitParams) *redisnode.Command {
+func (b *Builder) Commit(name, token string, fencing uint64, p CommitParams) *script.Command {
 	key := b.Keys.Lock(name)
-	common := b.commits.get(p, func() redisnode.Common {
-		return redisnode.Common{Keys: []any{b.nodeKey}, Args: []any{p.Tick, p.State,
+	common := b.commits.get(p, func() script.Common {
+		return script.Common{Keys: []any{b.nodeKey}, Args: []any{p.Tick, p.State,
 			ceilMillis(p.Grace), ceilMillis(p.Retention + counterRenewalStep), p.From, p.Deadline}}
 	})
-	return &redisnode.Command{Script: script.Commit, Key: key, Common: common,
+	return &script.Command{Script: script.Commit, Key: key, Common: common,
 		Own: []any{key, b.Keys.Counter(name), token, fencing}}
 }
 
@@ -62,10 +61,10 @@ func (b *Builder) Commit(name, token string, fencing uint64, p CommitParams) *re
 // p.Tick, p.From and p.Deadline.
 func (b *Builder) CommitMany(
 	job, token string, fencing uint64, ticks []int64, p CommitParams,
-) *redisnode.Command {
+) *script.Command {
 	key, list := b.Keys.ClaimLock(job), strings.Trim(fmt.Sprint(ticks), "[]")
-	return &redisnode.Command{Script: script.Commit, Key: key,
-		Common: &redisnode.Common{Keys: []any{b.nodeKey}, Args: []any{list, p.State,
+	return &script.Command{Script: script.Commit, Key: key,
+		Common: &script.Common{Keys: []any{b.nodeKey}, Args: []any{list, p.State,
 			ceilMillis(p.Grace), ceilMillis(p.Retention + counterRenewalStep), 0, 0}},
 		Own: []any{key, b.Keys.Job(job), token, fencing}}
 }
@@ -78,21 +77,21 @@ const maxLeaderLead = time.Minute
 // now, in ms, as the time of the leader's last tick. For guard, see confirm.lua.
 func (b *Builder) ConfirmLease(
 	name, token string, now int64, guard time.Duration,
-) *redisnode.Command {
+) *script.Command {
 	key := b.Keys.Lock(name)
 	return newCommand(script.ConfirmLease, key, key, b.Keys.Counter(name), token, now,
 		ceilMillis(guard), b.leaderTickTTL, maxLeaderLead.Milliseconds())
 }
 
 // LastTick returns the command that reads a lease, and what ConfirmLease has stored.
-func (b *Builder) LastTick(name string) *redisnode.Command {
+func (b *Builder) LastTick(name string) *script.Command {
 	key := b.Keys.Lock(name)
 	return newCommand(script.LastTick, key, key, b.Keys.Counter(name), b.nodeKey)
 }
 
 // ReadTicks returns the command that reads the newest ticks of a job. For further, see ticks.lua.
 // A node runs the command after the client's earlier commands about the key named by after.
-func (b *Builder) ReadTicks(after, job string, newest int, further string) *redisnode.Command {
+func (b *Builder) ReadTicks(after, job string, newest int, further string) *script.Command {
 	return newCommand(script.Ticks, after, b.Keys.Lock(keyspace.RunLock+job), b.Keys.Job(job),
 		b.nodeKey, b.Keys.Counter(keyspace.RunLock+job), b.controlKey, newest, further, job)
 }
@@ -100,7 +99,7 @@ func (b *Builder) ReadTicks(after, job string, newest int, further string) *redi
 // ReadManyTicks is like ReadTicks for up to script.MaxJobsPerRead jobs. For budget, see ticks.lua.
 func (b *Builder) ReadManyTicks(
 	jobs []string, newest int, further string, budget int,
-) *redisnode.Command {
+) *script.Command {
 	s := script.TicksOf(len(jobs))
 	args := make([]any, 0, s.Keys+3+len(jobs))
 	for i, job := range jobs {
@@ -119,7 +118,7 @@ func (b *Builder) ReadManyTicks(
 }
 
 // ListJobs returns the command that reads the page of the job list that follows after.
-func (b *Builder) ListJobs(after script.ListedJob) *redisnode.Command {
+func (b *Builder) ListJobs(after script.ListedJob) *script.Command {
 	key := b.Keys.Jobs()
 	return newCommand(script.Jobs, key, key, after.Score, after.Name)
 }

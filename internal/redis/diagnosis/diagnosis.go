@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -42,7 +43,7 @@ var (
 	OtherList = Diagnosis{
 		Headline: "clients disagree about the nodes",
 		Cause:    "another list of nodes came first",
-		Remedy:   redisnode.OtherListRemedy,
+		Remedy:   fault.OtherListRemedy,
 	}
 	Closed = Diagnosis{
 		Headline: "the client is closed",
@@ -136,7 +137,7 @@ type replicaStop interface {
 
 // Of diagnoses the error of one node. err must not be nil.
 func Of(err error) Diagnosis {
-	if unsafe, ok := errors.AsType[*redisnode.UnsafeError](err); ok {
+	if unsafe, ok := errors.AsType[*fault.UnsafeError](err); ok {
 		return Diagnosis{Headline: "Redis is not safe for locks", Cause: unsafe.Cause,
 			Remedy: unsafe.Remedy}
 	}
@@ -144,19 +145,19 @@ func Of(err error) Diagnosis {
 		return d
 	}
 	stop, isStop := errors.AsType[replicaStop](err)
-	isQuarantined := errors.Is(err, redisnode.ErrQuarantined)
+	isQuarantined := errors.Is(err, fault.ErrQuarantined)
 	switch {
 	case isStop && stop.ReplicaWait() == 0:
 		return missingReplicas
-	case isStop, isQuarantined, errors.Is(err, redisnode.ErrRestarted):
+	case isStop, isQuarantined, errors.Is(err, fault.ErrRestarted):
 		return Waiting
-	case errors.Is(err, redisnode.ErrReplica):
+	case errors.Is(err, fault.ErrReplica):
 		return readOnly
-	case errors.Is(err, redisnode.ErrMinReplicas):
+	case errors.Is(err, fault.ErrMinReplicas):
 		return tooFewReplicas
-	case errors.Is(err, redisnode.ErrOtherList):
+	case errors.Is(err, fault.ErrOtherList):
 		return OtherList
-	case errors.Is(err, redisnode.ErrUnused):
+	case errors.Is(err, fault.ErrUnused):
 		return Unused
 	case redisnode.IsClientClosed(err):
 		return Closed
@@ -175,17 +176,17 @@ func ofConnection(err error) Diagnosis {
 		return badCertificate
 	case redisnode.IsSentinelFailure(err):
 		return noPrimary
-	case errors.Is(err, redisnode.ErrPrimaryDown):
+	case errors.Is(err, fault.ErrPrimaryDown):
 		return primaryDown
-	case errors.Is(err, redisnode.ErrSentinelTimeout):
+	case errors.Is(err, fault.ErrSentinelTimeout):
 		return silentSentinels
-	case errors.Is(err, redisnode.ErrMaxClients):
+	case errors.Is(err, fault.ErrMaxClients):
 		return tooManyClients
-	case errors.Is(err, redisnode.ErrProtectedMode):
+	case errors.Is(err, fault.ErrProtectedMode):
 		return protectedMode
-	case errors.Is(err, redisnode.ErrWrongScheme), errors.As(err, new(tls.RecordHeaderError)):
+	case errors.Is(err, fault.ErrWrongScheme), errors.As(err, new(tls.RecordHeaderError)):
 		return wrongScheme
-	case errors.Is(err, redisnode.ErrSilentHandshake):
+	case errors.Is(err, fault.ErrSilentHandshake):
 		return silentHandshake
 	case errors.As(err, new(*net.DNSError)):
 		return unknownHost
@@ -211,7 +212,7 @@ func isOutOfFiles(err error) bool {
 }
 
 func isUnreachable(err error) bool {
-	silent := errors.Is(err, redisnode.ErrTimeout) || errors.Is(err, redisnode.ErrNoAnswer)
+	silent := errors.Is(err, fault.ErrTimeout) || errors.Is(err, fault.ErrNoAnswer)
 	return silent || isNetworkFailure(err)
 }
 

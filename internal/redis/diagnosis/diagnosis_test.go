@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -26,10 +27,10 @@ func TestTheTypeOrTheCodeOfAnErrorDecides(t *testing.T) {
 		reply("ERR ACL failure in script: no 'hset'"):      replies["NOPERM"],
 		reply("BUSYKEY is not BUSY"):                       unknown,
 		errors.New("OOM, but not from Redis"):              unknown,
-		redisnode.ErrReplica:                               readOnly,
-		redisnode.ErrTimeout:                               Unreachable,
+		fault.ErrReplica:                                   readOnly,
+		fault.ErrTimeout:                                   Unreachable,
 		io.EOF:                                             hangsUp,
-		redisnode.ErrProtectedMode:                         protectedMode,
+		fault.ErrProtectedMode:                             protectedMode,
 		reply("DENIED Redis is running in protected mode"): protectedMode,
 		tls.RecordHeaderError{}:                            wrongScheme,
 		&net.OpError{Err: syscall.ECONNREFUSED}:            Unreachable,
@@ -76,8 +77,8 @@ func TestOnlyAKnownReplyGetsARemedy(t *testing.T) {
 func TestWaitingIsTheRemedyOnlyIfItBringsAQuorum(t *testing.T) {
 	t.Parallel()
 	var all Findings
-	for i, err := range []error{reply("OOM"), &guard.WaitError{}, redisnode.ErrTimeout,
-		reply("OOM"), nil, redisnode.ErrJoining} {
+	for i, err := range []error{reply("OOM"), &guard.WaitError{}, fault.ErrTimeout,
+		reply("OOM"), nil, fault.ErrJoining} {
 		all.Add(fmt.Sprint(i), err)
 	}
 	for missing, want := range map[int]string{

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
@@ -16,7 +17,7 @@ func Describe(err error) error {
 		err = fmt.Errorf("%s: %w", d.Cause, err)
 	}
 	if code := redisnode.ErrorCode(redisnode.ReplyText(err)); code == "MOVED" || code == "CROSSSLOT" {
-		err = redisnode.Mark(err, redisnode.ErrNeedsHashTag)
+		err = fault.Mark(err, redisnode.ErrNeedsHashTag)
 	}
 	return safetext.Error(err)
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 // A Finding is a diagnosis, and the nodes that it applies to.
@@ -22,7 +22,7 @@ type Findings []Finding
 
 // Add diagnoses a node. It ignores one that votes or is joining.
 func (all *Findings) Add(node string, err error) {
-	if err == nil || errors.Is(err, redisnode.ErrJoining) {
+	if err == nil || errors.Is(err, fault.ErrJoining) {
 		return
 	}
 	d := Of(err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -25,7 +26,7 @@ func Lasts(err error) bool {
 	switch {
 	case err == nil:
 		return false
-	case errors.As(err, new(*redisnode.UnsafeError)), errors.Is(err, redisnode.ErrWrongServer):
+	case errors.As(err, new(*fault.UnsafeError)), errors.Is(err, fault.ErrWrongServer):
 		return true
 	case redisnode.IsSentinelFailure(err):
 		return mostSentinelsRefuse(redisnode.SentinelErrors(err))

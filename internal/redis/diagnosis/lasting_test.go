@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -29,13 +30,13 @@ func TestOnlyARefusalOfTheSettingsLasts(t *testing.T) {
 	for want, errs := range map[bool][]error{
 		true: {
 			reply("WRONGPASS"), reply("NOPERM"), reply("ERR DB index is out of range"), untrusted,
-			&redisnode.UnsafeError{}, redisnode.ErrWrongServer, redisnode.ErrWrongScheme,
+			&fault.UnsafeError{}, fault.ErrWrongServer, fault.ErrWrongScheme,
 			sentinels(untrusted), sentinels(redis.Nil), sentinels(down, redis.Nil, redis.Nil),
 			sentinels(context.DeadlineExceeded, untrusted, untrusted),
 		},
 		false: {
-			down, io.EOF, &net.DNSError{}, &guard.WaitError{}, redisnode.ErrTimeout,
-			redisnode.ErrSilentHandshake, redisnode.ErrReplica, redisnode.ErrOtherList,
+			down, io.EOF, &net.DNSError{}, &guard.WaitError{}, fault.ErrTimeout,
+			fault.ErrSilentHandshake, fault.ErrReplica, fault.ErrOtherList,
 			reply("OOM"), reply("LOADING"), reply("MOVED 1 a:1"), reply("ERR max number of clients"),
 			sentinels(down), sentinels(untrusted, down), sentinels(redis.Nil, down, down),
 		},

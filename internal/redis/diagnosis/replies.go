@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -179,9 +180,9 @@ func ofReply(err error) (_ Diagnosis, ok bool) {
 	switch {
 	case text == "":
 		return Diagnosis{}, false
-	case errors.Is(err, redisnode.ErrSentinelLogin):
+	case errors.Is(err, fault.ErrSentinelLogin):
 		return sentinelLogin, true
-	case errors.Is(err, redisnode.ErrPrimaryLogin):
+	case errors.Is(err, fault.ErrPrimaryLogin):
 		return primaryLogin, true
 	case redisnode.IsSentinelFailure(err):
 		return noPrimary, true

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 // Advice for mistakes that a server does not name in its reply.
@@ -55,13 +57,13 @@ func (n *RedisNode) explain(err error) error {
 	}
 	if errors.As(err, new(*schemeError)) {
 		if n.group != nil && n.group.primary.wasNamed() && !IsSentinelFailure(err) {
-			return Mark(fmt.Errorf("%w. %s", withoutSchemeAdvice(err), adviceGroupTLS), errAdvised)
+			return fault.Mark(fmt.Errorf("%w. %s", withoutSchemeAdvice(err), adviceGroupTLS), errAdvised)
 		}
 		return err
 	}
 	silent := isSilent(err)
 	if !n.HasPlainAddress() && silent {
-		err = Mark(AsTimeout(err), ErrSentinelTimeout)
+		err = fault.Mark(AsTimeout(err), fault.ErrSentinelTimeout)
 	}
 	options := n.client.Options()
 	announced := n.name == "" // so another member of its cluster has accepted these options
@@ -81,7 +83,7 @@ func (n *RedisNode) explain(err error) error {
 	default:
 		return err
 	}
-	return Mark(fmt.Errorf("%w; it has never answered. %s", err, advice), errAdvised)
+	return fault.Mark(fmt.Errorf("%w; it has never answered. %s", err, advice), errAdvised)
 }
 
 // withTLSAdvice adds advice on TLS to explained if the group's primary has never answered, and
@@ -97,7 +99,7 @@ func (n *RedisNode) withTLSAdvice(explained, cause error) error {
 	return fmt.Errorf("%w. %s", explained, adviceGroupTLS)
 }
 
-func isSilent(err error) bool { return isTimeout(err) || errors.Is(err, ErrNoAnswer) }
+func isSilent(err error) bool { return isTimeout(err) || errors.Is(err, fault.ErrNoAnswer) }
 
 // schemeAdvice says how to switch TLS on, or off if the node uses it.
 func (n *RedisNode) schemeAdvice() string {
@@ -122,7 +124,7 @@ func (n *RedisNode) explainLogin(err error) error {
 	if !hasVariable(options.Username, options.Password) || !failedLogin.MatchString(err.Error()) {
 		return err
 	}
-	return Mark(fmt.Errorf("%w (%s)", err, adviceVariable), errAdvised)
+	return fault.Mark(fmt.Errorf("%w (%s)", err, adviceVariable), errAdvised)
 }
 
 func hasVariable(user, password string) bool {

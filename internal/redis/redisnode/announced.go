@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 const (
@@ -31,12 +33,12 @@ func (n *ClusterNode) explainAt(server *RedisNode, err error) error {
 		return err
 	}
 	if err == context.DeadlineExceeded || err == context.Canceled {
-		err = ErrTimeout // the text would be mistaken for the caller's deadline
+		err = fault.ErrTimeout // the text would be mistaken for the caller's deadline
 	}
 	advice := announcedAdvice
 	if n.reached.Load() == server || IsErrorReply(err) {
 		advice = ""
 	}
 	err = fmt.Errorf("%w (at %s, %s%s)", err, AddrName(server.addr()), announcedNote, advice)
-	return Mark(err, errAnnounced)
+	return fault.Mark(err, errAnnounced)
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 )
 
 // A ClusterNode is a Node that may be a whole Redis Cluster. All keys have one hash tag, so one
@@ -154,10 +156,10 @@ func allMoved(batch *Batch) bool {
 
 // Describe describes the primary of the slot. It first looks up that primary if the server turns
 // out to be a member of a cluster, or a replica in one.
-func (n *ClusterNode) Describe(ctx context.Context) (ServerInfo, error) {
+func (n *ClusterNode) Describe(ctx context.Context) (redisinfo.ServerInfo, error) {
 	server, err := n.router.server(ctx)
 	if err != nil {
-		return ServerInfo{}, err
+		return redisinfo.ServerInfo{}, err
 	}
 	info, err := n.describeAt(ctx, server)
 	if err != nil || !info.Cluster {
@@ -170,7 +172,7 @@ func (n *ClusterNode) Describe(ctx context.Context) (ServerInfo, error) {
 	n.router.redirected(server)
 	next, err := n.router.await(ctx, server)
 	if err != nil {
-		return ServerInfo{}, err
+		return redisinfo.ServerInfo{}, err
 	}
 	if next == server {
 		return info, nil
@@ -178,7 +180,7 @@ func (n *ClusterNode) Describe(ctx context.Context) (ServerInfo, error) {
 	return n.describeAt(ctx, next)
 }
 
-func (n *ClusterNode) describeAt(ctx context.Context, server *RedisNode) (ServerInfo, error) {
+func (n *ClusterNode) describeAt(ctx context.Context, server *RedisNode) (redisinfo.ServerInfo, error) {
 	info, err := server.Describe(ctx)
 	if err != nil && !IsErrorReply(err) {
 		return info, n.failed(server, err)

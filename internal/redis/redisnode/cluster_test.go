@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -256,7 +257,7 @@ func TestClusterMalformedNodesCostAVote(t *testing.T) {
 		m.answer("cluster nodes", reply)
 		batch := &redisnode.Batch{WantMembers: true, WantReplication: true}
 		err := byAddress(t, m.addr).Exec(limited(t), batch)
-		members, ok := redisnode.ParseMembers(batch.Members)
+		members, ok := redisinfo.ParseMembers(batch.Members)
 		if ok || m.count("cluster nodes") != 1 {
 			t.Errorf("%q: got %+v, %v; want one request and no members", reply, members, err)
 		}

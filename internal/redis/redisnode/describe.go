@@ -4,11 +4,14 @@ import (
 	"context"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 // Describe fetches INFO, and the settings that INFO does not show.
-func (n *RedisNode) Describe(ctx context.Context) (ServerInfo, error) {
-	var described ServerInfo
+func (n *RedisNode) Describe(ctx context.Context) (redisinfo.ServerInfo, error) {
+	var described redisinfo.ServerInfo
 	var infoErr error
 	err := n.withConnection(ctx, ordinaryCall, func(ctx context.Context, conn *connection) error {
 		replies, err := readDescription(ctx, conn)
@@ -19,8 +22,8 @@ func (n *RedisNode) Describe(ctx context.Context) (ServerInfo, error) {
 		if err != nil {
 			return err
 		}
-		described = parseServerInfo(info.Val(), replies.replicas.Val())
-		described.Sync = parseSync(replies.aof.Val())
+		described = redisinfo.ParseServerInfo(info.Val(), replies.replicas.Val())
+		described.Sync = redisinfo.ParseSync(replies.aof.Val())
 		infoErr = info.Err()
 		if infoErr == nil && described.Info == "" {
 			n.noReplID.Store(true)
@@ -28,10 +31,10 @@ func (n *RedisNode) Describe(ctx context.Context) (ServerInfo, error) {
 		return nil
 	})
 	if IsErrorReply(err) {
-		err = Mark(err, ErrRefusesAll)
+		err = fault.Mark(err, fault.ErrRefusesAll)
 	}
 	if err != nil {
-		return ServerInfo{}, err
+		return redisinfo.ServerInfo{}, err
 	}
 	n.failover.answeredBy(described.RunID)
 	if described.Role == "slave" {

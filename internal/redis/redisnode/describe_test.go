@@ -8,6 +8,8 @@ import (
 	"github.com/alicebob/miniredis/v2"
 	"github.com/alicebob/miniredis/v2/server"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 func TestDescribeTellsAFailedLoginFromARefusalOfInfo(t *testing.T) {
@@ -35,7 +37,7 @@ func TestDescribeTellsAFailedLoginFromARefusalOfInfo(t *testing.T) {
 		defer dialed.Close()
 		for _, node := range []*RedisNode{dialed, Wrap(client, "own", time.Minute)} {
 			_, err := node.Describe(t.Context())
-			if !IsErrorReply(err) || errors.Is(err, ErrRefusesAll) != c.all {
+			if !IsErrorReply(err) || errors.Is(err, fault.ErrRefusesAll) != c.all {
 				t.Errorf("%v refuses %s: got %v, want ErrRefusesAll: %v", node, name, err, c.all)
 			}
 		}

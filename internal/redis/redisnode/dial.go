@@ -15,6 +15,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
+
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 // Dial returns a node for an address: host:port, redis://, rediss:// (TLS), unix:// or that of a
@@ -178,13 +180,13 @@ func handshakeError(err error) error {
 	var noTLS tls.RecordHeaderError
 	switch {
 	case errors.As(err, &noTLS):
-		return &schemeError{symptom: "answered without TLS", advice: adviceNoTLS, kind: ErrWrongScheme}
+		return &schemeError{symptom: "answered without TLS", advice: adviceNoTLS, kind: fault.ErrWrongScheme}
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return &schemeError{symptom: ErrSilentHandshake.Error(), advice: adviceNoTLS,
-			kind: ErrSilentHandshake}
+		return &schemeError{symptom: fault.ErrSilentHandshake.Error(), advice: adviceNoTLS,
+			kind: fault.ErrSilentHandshake}
 	case closedByPeer(err):
 		return &schemeError{symptom: "closed the connection during the TLS handshake",
-			advice: adviceNoTLS, kind: errHungUp}
+			advice: adviceNoTLS, kind: fault.ErrHungUp}
 	}
 	return err
 }
@@ -197,8 +199,8 @@ func closedByPeer(err error) bool {
 // refusals are the replies with which a server closes a connection that it has just accepted.
 // go-redis takes them for a server without HELLO, and reports only its next command's failure.
 var refusals = map[string]error{
-	"-ERR max number of clients": ErrMaxClients,
-	"-DENIED ":                   ErrProtectedMode,
+	"-ERR max number of clients": fault.ErrMaxClients,
+	"-DENIED ":                   fault.ErrProtectedMode,
 }
 
 // refusalIn returns an error if the first data on a connection is one of the refusals.
@@ -218,5 +220,5 @@ func firstReadError(conn net.Conn, err error) error {
 		return err
 	}
 	symptom := fmt.Sprintf("closed the connection before its first reply (%v)", err)
-	return &schemeError{symptom: symptom, advice: adviceTLS + ". " + adviceProxy, kind: errHungUp}
+	return &schemeError{symptom: symptom, advice: adviceTLS + ". " + adviceProxy, kind: fault.ErrHungUp}
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 // IsErrorReply reports whether err is an error reply from the node. If so, the connection works.
@@ -88,10 +90,6 @@ func DeniesInfo(reply error) bool {
 	return IsUnsupported(reply) && isDenial && isAboutInfo
 }
 
-// ErrRefusesAll marks an error reply from Describe that is about the connection and not about INFO,
-// such as that of a failed login.
-var ErrRefusesAll = errors.New("the node refuses every command")
-
 // IsMigrating reports whether err says that the keys of a call are being moved to another member of
 // a Redis Cluster.
 func IsMigrating(err error) bool {
@@ -110,10 +108,6 @@ type StaleError struct{ Err error }
 func (e *StaleError) Error() string { return e.Err.Error() }
 func (e *StaleError) Unwrap() error { return e.Err }
 
-// ErrTimeout reports that a node did not answer in time. It wraps no context error, because callers
-// would mistake that for their own deadline.
-var ErrTimeout = errors.New("no answer in time")
-
 // AsTimeout turns any timeout into ErrTimeout. The result does not match err, because
 // errors.Is(err, context.DeadlineExceeded) must be true only for the caller's own deadline.
 func AsTimeout(err error) error {
@@ -123,10 +117,10 @@ func AsTimeout(err error) error {
 	var timeout interface{ Timeout() bool }
 	switch {
 	case err == context.DeadlineExceeded, err == context.Canceled:
-		return ErrTimeout // even the text would be mistaken for the caller's deadline
+		return fault.ErrTimeout // even the text would be mistaken for the caller's deadline
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled),
 		errors.As(err, &timeout) && timeout.Timeout():
-		return fmt.Errorf("%w (%w)", ErrTimeout, opaqueError{err})
+		return fmt.Errorf("%w (%w)", fault.ErrTimeout, opaqueError{err})
 	}
 	return err
 }
@@ -138,7 +132,7 @@ type opaqueError struct{ cause error }
 func (e opaqueError) Error() string { return e.cause.Error() }
 
 func (e opaqueError) Is(target error) bool {
-	shown := []error{redis.ErrClosed, errAnnounced, errAdvised, ErrSentinelLogin, ErrPrimaryLogin}
+	shown := []error{redis.ErrClosed, errAnnounced, errAdvised, fault.ErrSentinelLogin, fault.ErrPrimaryLogin}
 	return slices.Contains(shown, target) && errors.Is(e.cause, target)
 }
 
@@ -147,14 +141,3 @@ func HiddenCause(err error) error {
 	hidden, _ := errors.AsType[opaqueError](err)
 	return hidden.cause
 }
-
-// Mark returns an error that has the text of err, and matches both err and kind.
-func Mark(err, kind error) error { return &markedError{error: err, kind: kind} }
-
-type markedError struct {
-	error
-	kind error
-}
-
-func (e *markedError) Unwrap() error        { return e.error }
-func (e *markedError) Is(target error) bool { return target == e.kind }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 // A group is what a node keeps of an address that names a Sentinel group. The node uses a failover
@@ -120,11 +122,11 @@ func (g *group) explain(err error, servers *redis.Options) error {
 	}
 	switch {
 	case atSentinel && IsUnknownGroup(err):
-		return Mark(fmt.Errorf("%w (a sentinel does not know this master_name)", err), errAdvised)
+		return fault.Mark(fmt.Errorf("%w (a sentinel does not know this master_name)", err), errAdvised)
 	case atSentinel && refused:
-		return loginError(err, ErrSentinelLogin, g.sentinelUser, g.sentinelPassword)
+		return loginError(err, fault.ErrSentinelLogin, g.sentinelUser, g.sentinelPassword)
 	case refused:
-		return loginError(err, ErrPrimaryLogin, servers.Username, servers.Password)
+		return loginError(err, fault.ErrPrimaryLogin, servers.Username, servers.Password)
 	}
 	return err
 }
@@ -132,7 +134,7 @@ func (g *group) explain(err error, servers *redis.Options) error {
 // withPortAdvice adds the usual port to a failure of sentinels that have never named a primary, if
 // the address has no port, or if it leads to a server without the command SENTINEL.
 func (g *group) withPortAdvice(err error) error {
-	atSentinel := IsSentinelFailure(err) || errors.Is(err, ErrSentinelTimeout)
+	atSentinel := IsSentinelFailure(err) || errors.Is(err, fault.ErrSentinelTimeout)
 	if !atSentinel || g.primary.wasNamed() {
 		return err
 	}
@@ -144,7 +146,7 @@ func (g *group) withPortAdvice(err error) error {
 	default:
 		return err
 	}
-	return Mark(err, errAdvised)
+	return fault.Mark(err, errAdvised)
 }
 
 // unknownSentinel matches the reply of Redis itself to a command for a sentinel.
@@ -155,5 +157,5 @@ func loginError(err, login error, user, password string) error {
 	if hasVariable(user, password) {
 		err = fmt.Errorf("%w (%s)", err, adviceVariable)
 	}
-	return Mark(Mark(err, login), errAdvised)
+	return fault.Mark(fault.Mark(err, login), errAdvised)
 }

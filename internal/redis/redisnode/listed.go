@@ -4,31 +4,20 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 )
 
 // This file decides which entries in the list of a Sentinel group or a cluster count as servers. It
 // does no I/O. integration/model/replicas checks the rule.
 
 const (
-	// alwaysCounted is how many of the listed servers count even if they seem gone.
-	alwaysCounted = 3
-
 	// A sentinel pings each member once a second. It counts another sentinel as silent sooner than a
 	// server. Suppose that it is cut off from all of them at 03:00:00. If the servers seemed gone
 	// first, it would leave them out while it still believed that it hears a majority.
 	sentinelSilence = 3 * time.Second
 	serverSilence   = 5 * time.Second
 )
-
-// countListed returns how many of the listed servers count, if some of them seem gone.
-//
-// Sentinels and clusters never forget a server, so each pod that returns under a new address leaves
-// a dead entry. If those counted, a healthy group would soon have no majority.
-//
-// But a server that seems gone may only be cut off. Suppose that one of three servers is promoted
-// at 03:00:00, and restarts empty at 03:00:20. The other two seem gone, and are the old primary's
-// majority. So three always count.
-func countListed(listed, gone int) int { return max(listed-gone, min(listed, alwaysCounted)) }
 
 // A sentinelView is what one sentinel says about a group. It lacks what the sentinel refuses to
 // say.
@@ -57,7 +46,7 @@ func (v sentinelView) servers() int {
 	case !v.hearsMajority():
 		return 1 + replicas
 	}
-	return countListed(1+replicas, countSilent(v.replicas, serverSilence))
+	return redisinfo.CountListed(1+replicas, countSilent(v.replicas, serverSilence))
 }
 
 // hearsMajority reports whether the sentinel hears enough others for a failover. Otherwise it may

@@ -2,11 +2,10 @@ package redisnode
 
 import (
 	"context"
-	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
@@ -27,7 +26,7 @@ type Node interface {
 	Exec(ctx context.Context, batch *Batch) error
 
 	// Describe fetches INFO and CONFIG. If the node refuses, Describe returns the error reply.
-	Describe(ctx context.Context) (ServerInfo, error)
+	Describe(ctx context.Context) (redisinfo.ServerInfo, error)
 
 	// Fresh reports whether a new connection was made since the previous call. If so, the address
 	// may now lead to a different server.
@@ -133,7 +132,7 @@ type Batch struct {
 
 // A Call is one command of a batch, with the node's reply.
 type Call struct {
-	Command *Command
+	Command *script.Command
 	Guarded bool // an acquire or repair, which counts only if the node has the expected dataset
 	Reply   string
 	Err     error // the node's error reply, or the reason why there is no reply
@@ -141,76 +140,7 @@ type Call struct {
 
 	Repeated bool // a release was sent more than once, so its reply may be to a later copy
 
-	Server ServerID // that has replied, if the restart guard has checked that
-}
-
-// A Command is a script with its arguments. All nodes share it, so it must not be modified after it
-// is sent.
-type Command struct {
-	Script *script.Script
-
-	// Key is the command's ordering key. Each node executes commands with the same Key one after
-	// another, in the order of submission, unless their script is Unordered.
-	Key string
-
-	// Own holds the keys, followed by the arguments. If the script accepts many locks per call, Own
-	// holds only the per-lock values and Common holds the rest. Elements are strings, integers or
-	// pointers to them; a pointer saves an allocation.
-	Own    []any
-	Common *Common
-}
-
-// Common holds the keys and arguments that all locks of one script call share. Commands with equal
-// Common can be combined into one message.
-type Common struct{ Keys, Args []any }
-
-// commandParts are the values of a command, in the order in which they are sent.
-type commandParts struct{ ownKeys, commonKeys, ownArgs, commonArgs []any }
-
-func (c *Command) parts() commandParts {
-	keys := c.Script.Keys
-	if c.Common == nil {
-		return commandParts{ownKeys: c.Own[:keys], ownArgs: c.Own[keys:]}
-	}
-	keys -= len(c.Common.Keys)
-	return commandParts{ownKeys: c.Own[:keys], commonKeys: c.Common.Keys,
-		ownArgs: c.Own[keys:], commonArgs: c.Common.Args}
-}
-
-// deref dereferences a pointer argument. Hooks on a user's client expect plain values.
-func deref(arg any) any {
-	switch arg := arg.(type) {
-	case *string:
-		return *arg
-	case *int64:
-		return *arg
-	case *uint64:
-		return *arg
-	}
-	return arg
-}
-
-// Words returns the keys, followed by the arguments, as text.
-func (c *Command) Words() []string {
-	words := make([]string, 0, 16) // enough for most scripts
-	p := c.parts()
-	for _, part := range [][]any{p.ownKeys, p.commonKeys, p.ownArgs, p.commonArgs} {
-		for _, arg := range part {
-			words = append(words, formatArg(arg))
-		}
-	}
-	return words
-}
-
-func formatArg(arg any) string {
-	switch arg := deref(arg).(type) {
-	case string:
-		return arg
-	case int64:
-		return strconv.FormatInt(arg, 10)
-	default:
-		return fmt.Sprint(arg)
-	}
+	Server redisinfo.ServerID // that has replied, if the restart guard has checked that
 }
 
 // An Event is a notification from a Listener.

@@ -176,15 +176,6 @@ func (w *wireBuffer) findMessage(batch *Batch, c *Call) *message {
 	return nil
 }
 
-// SharesWith reports whether two commands of one script differ only in their per-lock values.
-func (c *Command) SharesWith(other *Command) bool {
-	if c.Common == other.Common {
-		return true
-	}
-	return slices.Equal(c.Common.Keys, other.Common.Keys) &&
-		slices.Equal(c.Common.Args, other.Common.Args)
-}
-
 // keyCounts caches key counts as command arguments, to save an allocation per message.
 var keyCounts = func() (all [max(3*script.MaxMany, 2*script.MaxPeeks+1)]any) {
 	for i := range all {
@@ -205,7 +196,7 @@ func (w *wireBuffer) write(ctx context.Context, batch *Batch, m *message) redis.
 	if w.retained {
 		values := make([]any, len(args))
 		for i, arg := range args {
-			values[i] = deref(arg)
+			values[i] = script.Deref(arg)
 		}
 		args = values
 	}
@@ -237,21 +228,21 @@ const scriptArgs = 3
 
 // fill appends the message's arguments, and returns how many of them are keys.
 func (w *wireBuffer) fill(batch *Batch, m *message) (keys int) {
-	first, others := batch.Calls[m.calls[0]].Command.parts(), m.calls[1:]
-	keys, ownKeys := m.script.Keys, len(first.ownKeys)
+	first, others := batch.Calls[m.calls[0]].Command.Parts(), m.calls[1:]
+	keys, ownKeys := m.script.Keys, len(first.OwnKeys)
 	keys += len(others) * ownKeys
 	if m.keepsSpares(batch) {
 		keys++
 	}
 	w.args = append(w.args, "evalsha", m.wireScript(batch).Arg, keyCounts[keys])
-	w.args = append(append(w.args, first.ownKeys...), first.commonKeys...)
+	w.args = append(append(w.args, first.OwnKeys...), first.CommonKeys...)
 	for _, i := range others {
 		w.args = append(w.args, batch.Calls[i].Command.Own[:ownKeys]...)
 	}
 	if m.keepsSpares(batch) {
 		w.args = append(w.args, batch.Spares)
 	}
-	w.args = append(append(w.args, first.ownArgs...), first.commonArgs...)
+	w.args = append(append(w.args, first.OwnArgs...), first.CommonArgs...)
 	for _, i := range others {
 		w.args = append(w.args, batch.Calls[i].Command.Own[ownKeys:]...)
 	}

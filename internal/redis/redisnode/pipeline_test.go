@@ -41,7 +41,7 @@ func TestManyLocksInOneCall(t *testing.T) {
 	client.AddHook(log)
 	node := redisnode.Wrap(client, "node", time.Minute)
 	const locks = 150
-	send := func(command func(keys nodetest.Keys) *redisnode.Command) string {
+	send := func(command func(keys nodetest.Keys) *script.Command) string {
 		t.Helper()
 		clear(log)
 		batch := &redisnode.Batch{}
@@ -65,11 +65,11 @@ func TestManyLocksInOneCall(t *testing.T) {
 		}
 		return letters.String()
 	}
-	acquire := func(keys nodetest.Keys) *redisnode.Command {
+	acquire := func(keys nodetest.Keys) *script.Command {
 		return nodetest.Acquire{Keys: keys, Token: "ql1:me/1", TTL: time.Minute, Proposed: 1,
 			Allowance: time.Second, FloorAge: time.Hour, CounterTTL: time.Hour, MaxTTL: time.Minute}.Command()
 	}
-	release := func(keys nodetest.Keys) *redisnode.Command { return nodetest.Release(keys, "ql1:me/1", 0) }
+	release := func(keys nodetest.Keys) *script.Command { return nodetest.Release(keys, "ql1:me/1", 0) }
 	want := func(what, got, want string, commands map[string]int) {
 		t.Helper()
 		if got != want {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/time/rate"
+
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 // DefaultConnectTimeout is the default time limit for establishing a connection.
@@ -171,7 +173,7 @@ func (p *pool) finish(conn *connection, began time.Time, err error) {
 }
 
 // isTimeout reports whether err says that a wait has ended before the node answered.
-func isTimeout(err error) bool { return errors.Is(AsTimeout(err), ErrTimeout) }
+func isTimeout(err error) bool { return errors.Is(AsTimeout(err), fault.ErrTimeout) }
 
 // abandon handles a connection whose call has left without the reply. Called with p.mu held.
 func (p *pool) abandon(conn *connection, began time.Time) {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 // This file is how a call gets a connection from the pool.
@@ -174,7 +176,7 @@ func (p *pool) isLoggedIn() bool {
 func (p *pool) stillConnecting(since time.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	err := fmt.Errorf("%w: still connecting for %v", ErrTimeout,
+	err := fmt.Errorf("%w: still connecting for %v", fault.ErrTimeout,
 		time.Since(since).Round(time.Millisecond))
 	if schemeErr, ok := errors.AsType[*schemeError](p.dials.err); ok {
 		err = fmt.Errorf("%w; last attempt: %w", err, schemeErr)

@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 // toPrimary replaces the network of a dial for a group's primary. go-redis gives one Dialer the
@@ -108,23 +110,23 @@ func (w *primaryWatch) explain(err error) error {
 		err = fmt.Errorf("%w (%w)", err, opaqueError{withoutSchemeAdvice(dialErr)})
 	}
 	if silent && asking && dialErr == nil { // the sentinels may be the ones that are silent
-		return Mark(Mark(err, ErrSentinelTimeout), errAdvised)
+		return fault.Mark(fault.Mark(err, fault.ErrSentinelTimeout), errAdvised)
 	}
-	return Mark(Mark(err, ErrPrimaryDown), errAdvised)
+	return fault.Mark(fault.Mark(err, fault.ErrPrimaryDown), errAdvised)
 }
 
 // isGone reports whether err is what a stopped, frozen or unreachable server causes.
 func isGone(err error) bool {
 	failed, ok := errors.AsType[*net.OpError](err)
 	dialFailed := ok && failed.Op == "dial"
-	silent := isSilent(err) || errors.Is(err, ErrSilentHandshake)
+	silent := isSilent(err) || errors.Is(err, fault.ErrSilentHandshake)
 	return dialFailed || silent || IsHangUp(err)
 }
 
 // withoutSchemeAdvice returns only the symptom if err is a schemeError, and otherwise err.
 func withoutSchemeAdvice(err error) error {
 	if scheme, ok := errors.AsType[*schemeError](err); ok {
-		return Mark(errors.New(scheme.symptom), scheme.kind)
+		return fault.Mark(errors.New(scheme.symptom), scheme.kind)
 	}
 	return err
 }

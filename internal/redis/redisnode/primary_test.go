@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 func TestOnlyAPrimaryThatTheSentinelsHaveJustNamedIsCalledDown(t *testing.T) {
@@ -23,10 +25,10 @@ func TestOnlyAPrimaryThatTheSentinelsHaveJustNamedIsCalledDown(t *testing.T) {
 		err, want     error
 		says          string
 	}{
-		{"stopped", refused, false, ErrTimeout, ErrPrimaryDown, "connection refused"},
-		{"frozen", nil, false, ErrTimeout, ErrPrimaryDown, "no answer in time"},
-		{"frozen with TLS", handshake, false, handshake, ErrPrimaryDown, "TLS handshake"},
-		{"sentinels gone too", refused, true, ErrTimeout, ErrSentinelTimeout, "no answer in time"},
+		{"stopped", refused, false, fault.ErrTimeout, fault.ErrPrimaryDown, "connection refused"},
+		{"frozen", nil, false, fault.ErrTimeout, fault.ErrPrimaryDown, "no answer in time"},
+		{"frozen with TLS", handshake, false, handshake, fault.ErrPrimaryDown, "TLS handshake"},
+		{"sentinels gone too", refused, true, fault.ErrTimeout, fault.ErrSentinelTimeout, "no answer in time"},
 	} {
 		var watch primaryWatch
 		dial := watch.watching(func(context.Context, string, string) (net.Conn, error) {
@@ -67,10 +69,10 @@ func TestOnlyAPrimaryThatHasNeverAnsweredGetsAdviceOnTLS(t *testing.T) {
 	}{
 		{"redis", io.EOF, nil, adviceGroupTLS},
 		{"rediss", silentHandshake, nil, adviceGroupTLS},
-		{"rediss", ErrTimeout, silentHandshake, adviceGroupTLS}, // during the next dial
+		{"rediss", fault.ErrTimeout, silentHandshake, adviceGroupTLS}, // during the next dial
 		{"rediss", handshakeError(io.EOF), nil, adviceGroupTLS},
 		{"rediss", io.EOF, nil, ""}, // after the handshake
-		{"rediss", ErrTimeout, syscall.ECONNREFUSED, ""},
+		{"rediss", fault.ErrTimeout, syscall.ECONNREFUSED, ""},
 	} {
 		for _, reached := range []bool{false, true} {
 			node, err := Dial(c.scheme+"://127.0.0.1:1?master_name=m", time.Second) // it does not connect
@@ -104,8 +106,8 @@ func TestSilentSentinelsWithoutAPortGetTheUsualOne(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer node.Close()
-		got := node.Explain(node.Explain(ErrTimeout))
-		if strings.Count(got.Error(), "26379") != want || !errors.Is(got, ErrTimeout) {
+		got := node.Explain(node.Explain(fault.ErrTimeout))
+		if strings.Count(got.Error(), "26379") != want || !errors.Is(got, fault.ErrTimeout) {
 			t.Errorf("%s: got %v, want a timeout that names 26379 %d times", addr, got, want)
 		}
 	}
@@ -119,7 +121,7 @@ func TestAPrimaryThatAnswersWithTLSIsNotBlamedOnTheScheme(t *testing.T) {
 	}
 	defer node.Close()
 	node.group.primary.named("127.0.0.2:6379")
-	alert := &schemeError{symptom: "answered with TLS", advice: adviceTLS, kind: ErrWrongScheme}
+	alert := &schemeError{symptom: "answered with TLS", advice: adviceTLS, kind: fault.ErrWrongScheme}
 	if got, want := node.Explain(alert).Error(), "answered with TLS. "+adviceGroupTLS; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 )
 
 // serverQueries are the commands at the end of a pipeline that describe the server that ran it.
@@ -72,7 +74,7 @@ func (n *RedisNode) readInfo(replication, serverInfoCmd *redis.StringCmd) (strin
 	if err != nil {
 		return "", err
 	}
-	hasID := hasReplID(info)
+	hasID := redisinfo.HasReplID(info)
 	if askedForServer := serverInfoCmd != nil; hasID == askedForServer {
 		n.noReplID.Store(!hasID) // this pipeline guessed wrong, so change the next one
 	}
@@ -92,9 +94,9 @@ func (b *Batch) recordReplication(info string, err error) {
 		return
 	}
 	if b.Replication != "" && b.Identity != "" {
-		was := ParseReplication(b.Replication)
+		was := redisinfo.ParseReplication(b.Replication)
 		if was.Role != "master" || was.Identity != b.Identity {
-			b.spansDatasets = b.spansDatasets || ParseReplication(info).Identity != was.Identity
+			b.spansDatasets = b.spansDatasets || redisinfo.ParseReplication(info).Identity != was.Identity
 			return
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
@@ -79,7 +80,7 @@ func TestRedialReachesTheServerThatADialHookChooses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var reached redisnode.ServerInfo
+	var reached redisinfo.ServerInfo
 	err = node.Redial(t.Context(), func(ctx context.Context, node redisnode.Node) (err error) {
 		reached, err = node.Describe(ctx)
 		return err

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 // Limits on the memory that a node can make the client allocate. go-redis allocates a reply at its
@@ -141,7 +143,7 @@ func (c *boundedConn) Read(p []byte) (int, error) {
 		c.reply.left = MaxPipelineReply
 	}
 	if n > 0 && !c.received && p[0] == tlsAlert {
-		c.err = &schemeError{symptom: "answered with TLS", advice: adviceTLS, kind: ErrWrongScheme}
+		c.err = &schemeError{symptom: "answered with TLS", advice: adviceTLS, kind: fault.ErrWrongScheme}
 		return 0, c.err
 	}
 	if !c.received {

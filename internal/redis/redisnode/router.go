@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 const (
@@ -128,7 +129,7 @@ func (r *router) await(ctx context.Context, old *RedisNode) (*RedisNode, error) 
 	case <-l.done:
 		return r.primary.Load(), l.err
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: still looking for the primary in the Redis Cluster", ErrTimeout)
+		return nil, fmt.Errorf("%w: still looking for the primary in the Redis Cluster", fault.ErrTimeout)
 	}
 }
 

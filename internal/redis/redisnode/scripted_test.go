@@ -11,6 +11,7 @@ import (
 	"github.com/alicebob/miniredis/v2/server"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
@@ -168,7 +169,7 @@ func bothWays(t *testing.T, test func(t *testing.T, open opener)) {
 
 // oneCall returns a batch with one script, followed by INFO.
 func oneCall() *redisnode.Batch {
-	command := &redisnode.Command{Script: script.Writable, Key: tagged, Own: []any{tagged, tagged}}
+	command := &script.Command{Script: script.Writable, Key: tagged, Own: []any{tagged, tagged}}
 	return &redisnode.Batch{Calls: []redisnode.Call{{Command: command}}, WantReplication: true}
 }
 
@@ -188,7 +189,7 @@ func wantServedWithin(ctx context.Context, t *testing.T, node redisnode.Node, m 
 	t.Helper()
 	batch := oneCall()
 	err := node.Exec(ctx, batch)
-	info := redisnode.ParseReplication(batch.Replication).Identity
+	info := redisinfo.ParseReplication(batch.Replication).Identity
 	if call := batch.Calls[0]; err != nil || call.Reply != m.addr || info != m.addr ||
 		batch.Server != m.addr {
 		t.Fatalf("error %v; script: %q, %v; INFO of %q; Server %q; want all from %s", err,

@@ -24,7 +24,7 @@ var (
 // A ServerCounter is a Node whose primary may be named by sentinels.
 type ServerCounter interface {
 	// CountServers returns how many of the servers that the sentinels list count, with the primary;
-	// see countListed. It fails with ErrOwnFailoverClient, ErrListDenied or the context's error.
+	// see CountListed. It fails with ErrOwnFailoverClient, ErrListDenied or the context's error.
 	CountServers(ctx context.Context) (int, error)
 }
 

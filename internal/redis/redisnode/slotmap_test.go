@@ -1,6 +1,10 @@
 package redisnode
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
+)
 
 func TestSlotOfPrefix(t *testing.T) {
 	t.Parallel()
@@ -55,20 +59,20 @@ func TestParseMembers(t *testing.T) {
 		other = "b 127.0.0.1:3@4 master - 0 0 2 connected 100-16383\n" +
 			"c 127.0.0.1:5@6 slave b 0 0 2 connected\n"
 	)
-	for reply, want := range map[string]Members{
+	for reply, want := range map[string]redisinfo.Members{
 		self + other: {},
 		"d :0@0 slave,fail,noaddr a 0 0 1 disconnected\n" + self:  {Replicas: 1, Gone: 1},
 		self + "d 127.0.0.1:7@8 slave - 0 0 1 connected\n":        {Replicas: 1},
 		self + "d 127.0.0.1:7@8 handshake - 0 0 0 connected\n":    {},
 		self + "d 127.0.0.1:7@8 master,fail? - 0 0 1 connected\n": {SlotlessPrimary: true},
 	} {
-		if got, ok := ParseMembers(reply); !ok || got != want {
+		if got, ok := redisinfo.ParseMembers(reply); !ok || got != want {
 			t.Errorf("%q: got %+v, %t; want %+v", reply, got, ok, want)
 		}
 	}
 	for _, reply := range []string{"", "\n", other, self + self, self + "d slave a\n",
 		self + other[:len(other)-1], "a 127.0.0.1:1@2 myself,slave b 0 0 1 connected\n" + other} {
-		if got, ok := ParseMembers(reply); ok {
+		if got, ok := redisinfo.ParseMembers(reply); ok {
 			t.Errorf("%q: got %+v, want it rejected", reply, got)
 		}
 	}

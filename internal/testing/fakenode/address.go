@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -64,7 +65,7 @@ func (a *Address) Exec(ctx context.Context, batch *redisnode.Batch) error {
 }
 
 // Describe describes the connected server.
-func (a *Address) Describe(ctx context.Context) (redisnode.ServerInfo, error) {
+func (a *Address) Describe(ctx context.Context) (redisinfo.ServerInfo, error) {
 	return a.current.Load().Describe(ctx)
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/nodetest"
@@ -42,17 +43,17 @@ func request(token string) nodetest.Acquire {
 		FloorAge: week / 2, CounterTTL: week, MaxTTL: ttl}
 }
 
-func acquire(token string) *redisnode.Command { return request(token).Command() }
+func acquire(token string) *script.Command { return request(token).Command() }
 
-func await(token string) *redisnode.Command {
+func await(token string) *script.Command {
 	return nodetest.Await(request(token), keys.Channel, 1, "")
 }
 
-func extend(token string) *redisnode.Command { return nodetest.Extend(keys, token, ttl, week) }
+func extend(token string) *script.Command { return nodetest.Extend(keys, token, ttl, week) }
 
-func release(token string) *redisnode.Command { return nodetest.Release(keys, token, 0) }
+func release(token string) *script.Command { return nodetest.Release(keys, token, 0) }
 
-func batchOf(commands ...*redisnode.Command) *redisnode.Batch {
+func batchOf(commands ...*script.Command) *redisnode.Batch {
 	batch := &redisnode.Batch{}
 	for _, c := range commands {
 		batch.Calls = append(batch.Calls, redisnode.Call{Command: c})
@@ -62,7 +63,7 @@ func batchOf(commands ...*redisnode.Command) *redisnode.Batch {
 
 // send sends commands and waits for at most a second. It returns the first letter of each reply.
 func (f *fixture) send(
-	node redisnode.Node, commands ...*redisnode.Command,
+	node redisnode.Node, commands ...*script.Command,
 ) (letters string, err error) {
 	ctx, cancel := context.WithTimeout(f.Context(), time.Second)
 	defer cancel()
@@ -81,7 +82,7 @@ func (f *fixture) send(
 
 // wantReplies sends commands. The replies must start with these letters and arrive after exactly
 // the given time.
-func (f *fixture) wantReplies(letters string, after time.Duration, commands ...*redisnode.Command) {
+func (f *fixture) wantReplies(letters string, after time.Duration, commands ...*script.Command) {
 	f.Helper()
 	start := time.Now()
 	got, err := f.send(f.Node, commands...)
@@ -94,7 +95,7 @@ func (f *fixture) wantReplies(letters string, after time.Duration, commands ...*
 }
 
 // wantNoReply sends commands, which must get no reply within the second that send waits.
-func (f *fixture) wantNoReply(commands ...*redisnode.Command) {
+func (f *fixture) wantNoReply(commands ...*script.Command) {
 	f.Helper()
 	start := time.Now()
 	got, err := f.send(f.Node, commands...)
@@ -107,7 +108,7 @@ func (f *fixture) wantNoReply(commands ...*redisnode.Command) {
 }
 
 // wantError sends commands. Exec must fail at once, and not because of its context.
-func (f *fixture) wantError(node redisnode.Node, commands ...*redisnode.Command) {
+func (f *fixture) wantError(node redisnode.Node, commands ...*script.Command) {
 	f.Helper()
 	start := time.Now()
 	got, err := f.send(node, commands...)

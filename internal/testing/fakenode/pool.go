@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -36,7 +37,7 @@ func (p *Pool) Name() string { return p.name }
 func (p *Pool) Exec(ctx context.Context, b *redisnode.Batch) error { return p.next().Exec(ctx, b) }
 
 // Describe describes one of the servers.
-func (p *Pool) Describe(ctx context.Context) (redisnode.ServerInfo, error) {
+func (p *Pool) Describe(ctx context.Context) (redisinfo.ServerInfo, error) {
 	return p.next().Describe(ctx)
 }
 

@@ -37,7 +37,7 @@ var batchCases = []testCase{
 		f.wantLetters(batch, "++")
 	}},
 	{"a large batch is answered call by call", func(f *fixture) {
-		var commands []*redisnode.Command
+		var commands []*script.Command
 		for i := range 200 {
 			commands = append(commands, f.named(digits(uint64(i))).request("ql1:me/1").Command())
 		}

@@ -48,7 +48,7 @@ func randomAction(rng *mrand.Rand, keys Keys) (what string, act func(*fixture) s
 	token := fmt.Sprintf("ql1:h/%d", rng.IntN(3))
 	number := longToken + rng.Uint64N(5)
 	ttl := []time.Duration{time.Minute, time.Hour, 24 * time.Hour}[rng.IntN(3)]
-	send := func(c *redisnode.Command, parse parser) (string, func(*fixture) string) {
+	send := func(c *script.Command, parse parser) (string, func(*fixture) string) {
 		what := fmt.Sprint(c.Script.Name, " ", c.Words())
 		return what, func(f *fixture) string { return f.answerText(c, parse) }
 	}
@@ -156,7 +156,7 @@ func parseClaim(text string) (script.Reply, error) {
 }
 
 // answerText returns an answer without the parts that depend on clocks or on the kind of server.
-func (f *fixture) answerText(c *redisnode.Command, parse parser) string {
+func (f *fixture) answerText(c *script.Command, parse parser) string {
 	f.Helper()
 	return f.callText(&f.exec(c).Calls[0], parse)
 }

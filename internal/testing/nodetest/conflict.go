@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // A replacement is the state of a job's hash when a replica replaces the stored schedule, and the
@@ -161,7 +160,7 @@ func (r replacement) check(f *fixture) {
 }
 
 // refreshAs is like Refresh, with an announcer.
-func refreshAs(keys Keys, a script.Announcer) *redisnode.Command {
+func refreshAs(keys Keys, a script.Announcer) *script.Command {
 	return Command(script.Announce, keys.Hash, keys.Jobs, "?", a.String(), storedSchedule(8).String(),
 		keys.Lock, 0, week.Milliseconds())
 }

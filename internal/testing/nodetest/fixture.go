@@ -42,7 +42,7 @@ func (f *fixture) named(name string) *fixture {
 }
 
 // exec sends commands as one batch.
-func (f *fixture) exec(commands ...*redisnode.Command) *redisnode.Batch {
+func (f *fixture) exec(commands ...*script.Command) *redisnode.Batch {
 	f.Helper()
 	batch := &redisnode.Batch{}
 	for _, c := range commands {
@@ -65,7 +65,7 @@ func (f *fixture) execBatch(batch *redisnode.Batch) {
 }
 
 // text sends one command, which must not fail, and returns the reply.
-func (f *fixture) text(c *redisnode.Command) string {
+func (f *fixture) text(c *script.Command) string {
 	f.Helper()
 	call := f.exec(c).Calls[0]
 	if call.Err != nil {
@@ -75,7 +75,7 @@ func (f *fixture) text(c *redisnode.Command) string {
 }
 
 // wantError sends a command that must get an error reply containing this text.
-func (f *fixture) wantError(c *redisnode.Command, what string) {
+func (f *fixture) wantError(c *script.Command, what string) {
 	f.Helper()
 	call := f.exec(c).Calls[0]
 	if call.Err == nil || !strings.Contains(call.Err.Error(), what) {
@@ -130,7 +130,7 @@ func (f *fixture) inspect(letter byte) script.Reply {
 	return f.parsed(Inspect(f.keys), script.ParseInspect, letter)
 }
 
-func (f *fixture) parsed(c *redisnode.Command, parse parser, letter byte) script.Reply {
+func (f *fixture) parsed(c *script.Command, parse parser, letter byte) script.Reply {
 	f.Helper()
 	text := f.text(c)
 	reply, err := parse(text)

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // jobListCases test the paging of jobs.lua.
@@ -64,7 +63,7 @@ func numberedNames(count, length int) (names []string) {
 // announce adds jobs to the fixture's job list, in one batch.
 func (f *fixture) announce(names ...string) {
 	f.Helper()
-	var commands []*redisnode.Command
+	var commands []*script.Command
 	for _, name := range names {
 		keys := KeysOf(f.keys.Lock, name)
 		keys.Lock, keys.Jobs = name, f.keys.Jobs // Note takes the name from Lock

@@ -5,13 +5,12 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // CommitState returns the command for commit.lua with an explicit state. ticks holds scheduled
 // times separated by spaces. state is "miss" or "lost" for late ticks that will not run, or the
 // number of a further attempt.
-func CommitState(keys Keys, token, ticks, state string, fencing uint64) *redisnode.Command {
+func CommitState(keys Keys, token, ticks, state string, fencing uint64) *script.Command {
 	return Command(script.Commit, keys.Lock, keys.Hash, keys.Node, token, fencing, ticks, state, 1000,
 		week.Milliseconds(), 0, 0)
 }

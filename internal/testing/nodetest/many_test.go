@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
@@ -75,7 +74,7 @@ func compareMany(t *testing.T, s Subject) {
 // randomMany makes commands about some of the names, in random order.
 func randomMany(
 	rng *mrand.Rand, f *fixture, names int,
-) (all []*redisnode.Command, parsers []parser) {
+) (all []*script.Command, parsers []parser) {
 	maxTTL := []time.Duration{2 * time.Hour, 6 * time.Hour}[rng.IntN(2)] // no key expires in a run
 	identity := []string{"", identityA}[rng.IntN(2)]
 	for _, name := range rng.Perm(names)[:1+rng.IntN(names)] {
@@ -113,7 +112,7 @@ func TestManyWithRestrictedACL(t *testing.T) {
 		redisproc.WithACL("user some on >secret ~mine* ~ql:h:mine* &* +@all"))[0]
 	subject, _ := overRedis(t, "redis://some:secret@"+server.Addr())
 	f := &fixture{T: t, Subject: subject, keys: KeysOf("", "x")}
-	var commands []*redisnode.Command
+	var commands []*script.Command
 	for _, name := range []string{"mine/1", "yours", "mine/2"} {
 		keys := KeysOf("", name)
 		keys.Node = "mine:node"

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // listLifetime is long, so that no list expires while a test runs on a busy machine.
@@ -146,13 +145,13 @@ var nodeListCases = []testCase{
 }
 
 // Lists returns the command for lists.lua. date is in ms, by the node's clock.
-func Lists(key, name, list string, date int64, details string) *redisnode.Command {
+func Lists(key, name, list string, date int64, details string) *script.Command {
 	return listsWith(script.Standing{}, key, name, list, date, details)
 }
 
 func listsWith(
 	s script.Standing, key, name, list string, date int64, details string,
-) *redisnode.Command {
+) *script.Command {
 	return Command(script.Lists, key, name, list, date, details, listLifetime.Milliseconds(),
 		s.State, s.At.Microseconds(), s.Rival)
 }

@@ -86,7 +86,7 @@ func checkReplica(t *testing.T, p pair) {
 		return text == "ql1:me/1" && record == first.Identity+" 2"
 	})
 	replica.extend("ql1:other/1", time.Hour, week, script.OtherOwner)
-	for _, c := range []*redisnode.Command{
+	for _, c := range []*script.Command{
 		Extend(replica.keys, "ql1:me/1", time.Hour, week), replica.request("ql1:other/1").Command(),
 		Release(replica.keys, "ql1:me/1", 0),
 		Admit(replica.keys, maxTTL, lag, "renew", first),

@@ -24,13 +24,13 @@ func testFlushedScripts(f *fixture) {
 	req := f.request("ql1:me/1")
 	for _, step := range []struct {
 		letters  string
-		commands []*redisnode.Command
+		commands []*script.Command
 	}{
-		{"+", []*redisnode.Command{req.Command()}},
-		{"==", []*redisnode.Command{req.Command(), req.Command()}},
-		{"++=", []*redisnode.Command{Extend(f.keys, req.Token, time.Minute, week),
+		{"+", []*script.Command{req.Command()}},
+		{"==", []*script.Command{req.Command(), req.Command()}},
+		{"++=", []*script.Command{Extend(f.keys, req.Token, time.Minute, week),
 			Raise(f.keys, req.Token, req.Proposed, week), req.Command()}},
-		{"+0", []*redisnode.Command{Release(f.keys, req.Token, 0), Release(f.keys, req.Token, 0)}},
+		{"+0", []*script.Command{Release(f.keys, req.Token, 0), Release(f.keys, req.Token, 0)}},
 	} {
 		f.FlushScripts()
 		batch := &redisnode.Batch{WantReplication: true}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 const owner, rival = "ql1:me/1", "ql1:rival/1"
@@ -25,7 +24,7 @@ var spareCases = []testCase{
 	}},
 	{"each command of the holder sets an evicted key again", func(f *fixture) {
 		f.lockAndEvict()
-		for _, c := range []*redisnode.Command{Extend(f.keys, owner, time.Second, 0),
+		for _, c := range []*script.Command{Extend(f.keys, owner, time.Second, 0),
 			Raise(f.keys, owner, 1, week), Commit(f.keys, owner, 1000, 1, time.Hour, week),
 			f.confirmation(owner, f.now()), Swap(f.keys, owner, owner, time.Second, week)} {
 			if reply := f.text(c); reply[0] != script.Done {
@@ -121,7 +120,7 @@ var spareCases = []testCase{
 	}},
 	{"the control records have a TTL only without spares", func(f *fixture) {
 		f.put(pauseOf("job", 1))
-		for _, write := range []*redisnode.Command{Control(f.keys, "poll"),
+		for _, write := range []*script.Command{Control(f.keys, "poll"),
 			PutControls(f.keys, pauseOf("job", 2))} {
 			f.spares = true
 			f.controls(write)

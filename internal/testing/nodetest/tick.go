@@ -228,7 +228,7 @@ var tickCases = []testCase{
 		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
 		f.Data.Set(f.keys.Hash, "text", time.Minute)
 		req := f.request("ql1:me/1")
-		for _, c := range []*redisnode.Command{Claim(req, f.now()), Claim(req, f.now()+1e6),
+		for _, c := range []*script.Command{Claim(req, f.now()), Claim(req, f.now()+1e6),
 			Commit(f.keys, req.Token, 1000, 1, time.Hour, week), f.confirmation(req.Token,
 				f.now())} {
 			f.wantError(c, "WRONGTYPE")
@@ -259,7 +259,7 @@ func (f *fixture) commit(token string, tick int64, fencing uint64, letter byte) 
 	return f.parsed(c, script.ParseCommit, letter)
 }
 
-func (f *fixture) confirmation(token string, reading int64) *redisnode.Command {
+func (f *fixture) confirmation(token string, reading int64) *script.Command {
 	return ConfirmLease(f.keys, token, reading, 500*time.Millisecond, week)
 }
 

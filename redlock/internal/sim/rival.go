@@ -89,7 +89,7 @@ func (r rival) counter(f fakenode.Fork) uint64 {
 
 // succeeds runs a command of the rival. An error must not pass for a refusal, or a change of a
 // script's arguments would silently turn the checks off.
-func succeeds(f fakenode.Fork, c *redisnode.Command) bool {
+func succeeds(f fakenode.Fork, c *script.Command) bool {
 	reply, err := f.Run(fakenode.RequestOf(c))
 	if err != nil && !redisnode.HasCode(err, "READONLY") {
 		panic(fmt.Sprintf("the rival's %s on %s: %v", c.Script.Name, f.Name(), err))

@@ -9,7 +9,6 @@ import (
 	"github.com/quorumlock/quorumlock/internal/nodes/round"
 	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -73,7 +72,7 @@ func (s *Store) CommitTick(
 //   - No voter has answered. A new claim would be no quicker, so the wait goes on for at most the
 //     request timeout. Its length shows the caller how long the next claim must be valid.
 func (s *Store) runCommit(
-	ctx context.Context, commit *redisnode.Command, voters vote.Set, validity time.Duration,
+	ctx context.Context, commit *script.Command, voters vote.Set, validity time.Duration,
 ) (vote.Tally, []NodeErr, error) {
 	r := &round.Round{Nodes: s.nodes, Kind: commitKind}
 	decided := r.Start(ctx, commit, voters, 0, s.nodes.RequestTimeout())
@@ -123,7 +122,7 @@ func (s *Store) CloseTicks(
 }
 
 // command returns the command that commits c.
-func (c Closing) command(b *command.Builder) *redisnode.Command {
+func (c Closing) command(b *command.Builder) *script.Command {
 	state := script.StateMiss
 	if c.Lost {
 		state = script.OutcomeLost

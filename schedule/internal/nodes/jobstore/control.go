@@ -9,7 +9,6 @@ import (
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // ErrControlsFull says that a node refused a pause or a request, because it has too many of them.
@@ -71,9 +70,9 @@ func (s *Store) RepairControls(ctx context.Context, records []script.Control) {
 }
 
 func (s *Store) writeControls(
-	ctx context.Context, records []script.Control, build func([]script.Control) *redisnode.Command,
+	ctx context.Context, records []script.Control, build func([]script.Control) *script.Command,
 ) (errs []NodeErr, err error) {
-	var writes []*redisnode.Command
+	var writes []*script.Command
 	for some := range slices.Chunk(records, maxControlsPerWrite) {
 		writes = append(writes, build(some))
 	}
@@ -115,7 +114,7 @@ func (s *Store) ReadAnswer(ctx context.Context, req script.Control) ledger.Answe
 
 // controls sends a command of control.lua to every node.
 func (s *Store) controls(
-	ctx context.Context, c *redisnode.Command, kind member.ReadKind,
+	ctx context.Context, c *script.Command, kind member.ReadKind,
 ) (all ledger.Controls, errs []NodeErr, err error) {
 	all = make(ledger.Controls, s.nodes.Len())
 	errs, err = s.all(ctx, func(ctx context.Context, node int) error {
@@ -131,7 +130,7 @@ func (s *Store) controls(
 // control sends a command of control.lua to one node. Writes use the read queue too: they need no
 // order and no vote, and a repair of many records must not delay ticks.
 func (s *Store) control(
-	ctx context.Context, node int, c *redisnode.Command, kind member.ReadKind,
+	ctx context.Context, node int, c *script.Command, kind member.ReadKind,
 ) (script.Controls, error) {
 	reply, err := s.nodes.Read(ctx, node, c, kind|member.Urgent)
 	if err != nil {

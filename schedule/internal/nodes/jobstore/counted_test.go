@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/sealed/wiring"
@@ -215,7 +216,7 @@ func (a *address) Exec(ctx context.Context, batch *redisnode.Batch) error {
 	return a.to().Exec(ctx, batch)
 }
 
-func (a *address) Describe(ctx context.Context) (redisnode.ServerInfo, error) {
+func (a *address) Describe(ctx context.Context) (redisinfo.ServerInfo, error) {
 	return a.to().Describe(ctx)
 }
 

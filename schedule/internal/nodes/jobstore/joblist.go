@@ -127,7 +127,7 @@ func countUnanswered(errs []NodeErr) (n int) {
 
 // readList passes a node's list of jobs or elections to take, page by page, up to maxJobList.
 func (s *Store) readList(
-	ctx context.Context, node int, pageAfter func(script.ListedJob) *redisnode.Command,
+	ctx context.Context, node int, pageAfter func(script.ListedJob) *script.Command,
 	take func([]script.ListedJob),
 ) error {
 	limit := maxJobList

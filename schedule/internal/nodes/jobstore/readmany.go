@@ -103,7 +103,7 @@ func (g jobGroup) readNode(
 ) (replies []script.JobReply, err error) {
 	for count := len(keys); len(replies) < len(keys); {
 		from, to := len(replies), min(len(replies)+count, len(keys))
-		text, err := g.nodes.ReadMany(ctx, node, keys[from:to], func(budget int) *redisnode.Command {
+		text, err := g.nodes.ReadMany(ctx, node, keys[from:to], func(budget int) *script.Command {
 			return g.nodes.Commands().ReadManyTicks(g.jobs[from:to], g.newest, g.further, budget)
 		})
 		if err != nil && !redisnode.IsErrorReply(err) {

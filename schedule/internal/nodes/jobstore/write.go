@@ -11,7 +11,6 @@ import (
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // A Result is the result of a run. It also stores the job's schedule on nodes that have none.
@@ -158,7 +157,7 @@ func (s *Store) submit(pending *pendingWrite) (sent <-chan struct{}) {
 // A pendingWrite is a write in flight to all nodes.
 type pendingWrite struct {
 	store    *Store
-	command  *redisnode.Command
+	command  *script.Command
 	until    time.Time // when retries end; zero disables them
 	requests []member.Request
 

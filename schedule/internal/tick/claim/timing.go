@@ -14,8 +14,8 @@ import (
 //   - "The time left" is how much longer the tick may be claimed; see Tick.TimeLeft.
 //   - "The tick's time" is the total for the claim: the time left at the moment when the tick is
 //     due.
-//   - NodeTimeout limits one request to a node. Package internal/nodes/timing derives NodeTimeout, and
-//     describes the waits within a request.
+//   - NodeTimeout limits one request to a node. Package internal/nodes/timing derives NodeTimeout,
+//     and describes the waits within a request.
 //   - "A round" is how long a majority of the nodes has recently taken to answer. slowestRound is
 //     the slowest recent round of this job, and latestRound is the latest round of any job.
 //

@@ -1,4 +1,4 @@
-package redisnode
+package redisinfo
 
 import (
 	"slices"
@@ -17,8 +17,8 @@ type Members struct {
 	SlotlessPrimary bool
 }
 
-// Servers returns how many servers count, with the primary; see countListed.
-func (m Members) Servers() int { return countListed(1+m.Replicas, m.Gone) }
+// Servers returns how many servers count, with the primary; see CountListed.
+func (m Members) Servers() int { return CountListed(1+m.Replicas, m.Gone) }
 
 // The fields of a line of CLUSTER NODES that ParseMembers reads. The slots fill the rest of a line.
 const (
@@ -58,3 +58,16 @@ func ParseMembers(reply string) (members Members, ok bool) {
 	members.Gone = goneOf[self] + goneOf["-"]
 	return members, self != ""
 }
+
+// alwaysCounted is how many of the listed servers count even if they seem gone.
+const alwaysCounted = 3
+
+// CountListed returns how many of the listed servers count, if some of them seem gone.
+//
+// Sentinels and clusters never forget a server, so each pod that returns under a new address leaves
+// a dead entry. If those counted, a healthy group would soon have no majority.
+//
+// But a server that seems gone may only be cut off. Suppose that one of three servers is promoted
+// at 03:00:00, and restarts empty at 03:00:20. The other two seem gone, and are the old primary's
+// majority. So three always count.
+func CountListed(listed, gone int) int { return max(listed-gone, min(listed, alwaysCounted)) }

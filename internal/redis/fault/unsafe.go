@@ -1,7 +1,6 @@
-package redisnode
+package fault
 
 import (
-	"errors"
 	"fmt"
 )
 
@@ -19,5 +18,3 @@ func (e *UnsafeError) Error() string { return "not usable: " + e.Cause }
 func (e *UnsafeError) WithReply(reply error) error {
 	return fmt.Errorf("%w (%s)", e, reply.Error())
 }
-
-func isUnsafe(err error) bool { return errors.As(err, new(*UnsafeError)) }

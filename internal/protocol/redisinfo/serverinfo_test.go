@@ -1,4 +1,4 @@
-package redisnode
+package redisinfo
 
 import "testing"
 
@@ -10,7 +10,7 @@ func TestAServerIsShownWithItsOwnVersion(t *testing.T) {
 		"redict_version:7.3.6\r\nredis_version:7.2.4\r\n":  "Redict 7.3.6",
 		"garnet_version:1.0.50\r\nredis_version:7.2.5\r\n": "Garnet 1.0.50",
 	} {
-		if got := parseServerInfo(info, nil).Version; got != want {
+		if got := ParseServerInfo(info, nil).Version; got != want {
 			t.Errorf("%q: got %q, want %q", info, got, want)
 		}
 	}
@@ -19,7 +19,7 @@ func TestAServerIsShownWithItsOwnVersion(t *testing.T) {
 func TestAPrimaryWithoutARunIDIsIdentifiedByItsDataset(t *testing.T) {
 	t.Parallel()
 	for role, want := range map[string]string{"master": "abc", "slave": ""} {
-		if got := parseServerInfo("role:"+role+"\r\nmaster_replid:abc\r\n", nil).RunID; got != want {
+		if got := ParseServerInfo("role:"+role+"\r\nmaster_replid:abc\r\n", nil).RunID; got != want {
 			t.Errorf("%s: got %q, want %q", role, got, want)
 		}
 	}

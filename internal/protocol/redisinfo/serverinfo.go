@@ -1,4 +1,4 @@
-package redisnode
+package redisinfo
 
 import (
 	"cmp"
@@ -64,9 +64,9 @@ const (
 	SyncAlways              // each write is on disk before its reply is sent
 )
 
-// parseSync parses the reply to CONFIG GET *append*. The field aof_enabled of INFO would not do,
+// ParseSync parses the reply to CONFIG GET *append*. The field aof_enabled of INFO would not do,
 // because it is 0 while the server loads the file.
-func parseSync(config map[string]string) Sync {
+func ParseSync(config map[string]string) Sync {
 	switch {
 	case len(config) == 0:
 		return SyncUnknown
@@ -77,9 +77,9 @@ func parseSync(config map[string]string) Sync {
 	return SyncLater
 }
 
-// parseServerInfo parses the replies to INFO and CONFIG GET min-replicas-*.
-func parseServerInfo(info string, config map[string]string) (server ServerInfo) {
-	if hasReplID(info) {
+// ParseServerInfo parses the replies to INFO and CONFIG GET min-replicas-*.
+func ParseServerInfo(info string, config map[string]string) (server ServerInfo) {
+	if HasReplID(info) {
 		server.Info = info
 		server.Identity = ParseReplication(info).Identity
 	}
@@ -193,8 +193,8 @@ func nonZeroID(id string) string {
 	return id
 }
 
-// hasReplID reports whether INFO has a master_replid that is neither empty nor all zeros.
-func hasReplID(info string) bool {
+// HasReplID reports whether INFO has a master_replid that is neither empty nor all zeros.
+func HasReplID(info string) bool {
 	_, rest, _ := strings.Cut(info, "master_replid:")
 	rest = strings.TrimLeft(rest, "0")
 	return rest != "" && rest[0] != '\r' && rest[0] != '\n'
