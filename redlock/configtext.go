@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 )
 
 // String shows the fields that are set, without passwords. A struct that embeds a Config inherits
@@ -40,7 +40,7 @@ func fieldText(field reflect.Value) string {
 		var texts []string
 		for _, element := range field.Seq2() {
 			if element.Kind() == reflect.String { // an address
-				texts = append(texts, redisnode.AddrName(element.String()))
+				texts = append(texts, redisaddr.Name(element.String()))
 			} else {
 				texts = append(texts, fieldText(element))
 			}

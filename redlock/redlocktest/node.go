@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/keyspace"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -41,7 +41,7 @@ func (n *Node) Start() { n.start(n.fake.Restart) }
 // StartEmpty restarts a stopped node without its data.
 func (n *Node) StartEmpty() { n.start(n.fake.RestartEmpty) }
 
-func (n *Node) hasAddr(addr string) bool { return redisnode.SameAddr(addr, n.Name()) }
+func (n *Node) hasAddr(addr string) bool { return redisaddr.Same(addr, n.Name()) }
 
 // endFresh leaves the node to the clients' restart guard from now on.
 func (n *Node) endFresh() {

@@ -19,7 +19,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
 	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -103,13 +103,13 @@ func (e exposure) check(t *testing.T, seed uint64) {
 
 // mayUse reports whether a list is refused before any connection, or leads only to the test's node.
 func (e exposure) mayUse(addrs []string) bool {
-	invalid := func(addr string) bool { return redisnode.CheckAddr(addr) != nil }
-	foreign := func(addr string) bool { return !redisnode.SameAddr(addr, e.node) }
+	invalid := func(addr string) bool { return redisaddr.Check(addr) != nil }
+	foreign := func(addr string) bool { return !redisaddr.Same(addr, e.node) }
 	return slices.ContainsFunc(addrs, invalid) || (e.connects && !slices.ContainsFunc(addrs, foreign))
 }
 
 func (e exposure) inConfig() {
-	fmt.Fprintln(e.out, redisnode.AddrName(e.addr), redisnode.AddrWarnings(e.addr))
+	fmt.Fprintln(e.out, redisaddr.Name(e.addr), redisaddr.Warnings(e.addr))
 	for _, addrs := range [][]string{{e.addr}, strings.Split(e.addr, ",")} {
 		if e.mayUse(addrs) {
 			e.serve(redlock.Config{Addrs: addrs})

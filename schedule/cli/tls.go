@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
@@ -128,4 +128,4 @@ func (f *tlsFlags) wordsFor(addrs []string) (words []string) {
 	return words
 }
 
-func anyUsesTLS(addrs []string) bool { return slices.ContainsFunc(addrs, redisnode.UsesTLS) }
+func anyUsesTLS(addrs []string) bool { return slices.ContainsFunc(addrs, redisaddr.UsesTLS) }

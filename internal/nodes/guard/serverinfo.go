@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -279,7 +280,7 @@ func (s *serverOwners) release(node int) {
 // nodeAt returns the name of the node with this address, or "".
 func (s *serverOwners) nodeAt(addr string) string {
 	for _, node := range s.nodes {
-		if addr != "" && redisnode.SameAddr(node.Name(), addr) {
+		if addr != "" && redisaddr.Same(node.Name(), addr) {
 			return node.Name()
 		}
 	}

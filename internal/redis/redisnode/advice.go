@@ -8,21 +8,6 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
-// Advice for mistakes that a server does not name in its reply.
-const (
-	adviceTLS         = "If the server requires TLS, make sure its address begins with rediss://"
-	adviceNoTLS       = "If the server does not use TLS, make sure its address begins with redis://"
-	adviceTLSConfig   = "If the server requires TLS, set TLSConfig in the go-redis client"
-	adviceNoTLSConfig = "If the server does not use TLS, remove TLSConfig from the go-redis client"
-	adviceProxy       = "If it is twemproxy, which is not supported, connect to Redis itself"
-	adviceVariable    = "the user or password looks like an unexpanded variable; pass its value"
-
-	// One setting of the client applies to the sentinels and to their servers.
-	adviceGroupTLS = "The sentinels and their servers must both use TLS, or neither"
-
-	adviceSentinelPort = "a sentinel usually listens on port 26379"
-)
-
 // errAdvised marks an error that has its advice already.
 var errAdvised = errors.New("failed with advice")
 
@@ -57,7 +42,7 @@ func (n *RedisNode) explain(err error) error {
 	}
 	if errors.As(err, new(*schemeError)) {
 		if n.group != nil && n.group.primary.wasNamed() && !IsSentinelFailure(err) {
-			return fault.Mark(fmt.Errorf("%w. %s", withoutSchemeAdvice(err), adviceGroupTLS), errAdvised)
+			return fault.Mark(fmt.Errorf("%w. %s", withoutSchemeAdvice(err), fault.AdviceGroupTLS), errAdvised)
 		}
 		return err
 	}
@@ -72,14 +57,14 @@ func (n *RedisNode) explain(err error) error {
 	}
 	advice := n.schemeAdvice()
 	if n.isUsers() && !n.HasPlainAddress() { // its error does not show which of the two has failed
-		advice += ". " + adviceGroupTLS
+		advice += ". " + fault.AdviceGroupTLS
 	}
 	switch {
 	case silent:
 		err = AsTimeout(err)
 		advice = "Check the address and firewalls. " + advice
 	case closedByPeer(err) && options.TLSConfig == nil:
-		advice += ". " + adviceProxy
+		advice += ". " + fault.AdviceProxy
 	default:
 		return err
 	}
@@ -96,7 +81,7 @@ func (n *RedisNode) withTLSAdvice(explained, cause error) error {
 	if n.reached.Load() || !suggestsScheme {
 		return explained
 	}
-	return fmt.Errorf("%w. %s", explained, adviceGroupTLS)
+	return fmt.Errorf("%w. %s", explained, fault.AdviceGroupTLS)
 }
 
 func isSilent(err error) bool { return isTimeout(err) || errors.Is(err, fault.ErrNoAnswer) }
@@ -105,13 +90,13 @@ func isSilent(err error) bool { return isTimeout(err) || errors.Is(err, fault.Er
 func (n *RedisNode) schemeAdvice() string {
 	switch usesTLS := n.client.Options().TLSConfig != nil; {
 	case usesTLS && n.isUsers():
-		return adviceNoTLSConfig
+		return fault.AdviceNoTLSConfig
 	case usesTLS:
-		return adviceNoTLS
+		return fault.AdviceNoTLS
 	case n.isUsers():
-		return adviceTLSConfig
+		return fault.AdviceTLSConfig
 	}
-	return adviceTLS
+	return fault.AdviceTLS
 }
 
 // explainLogin adds advice to an error reply that refuses credentials which look like a variable,
@@ -124,7 +109,7 @@ func (n *RedisNode) explainLogin(err error) error {
 	if !hasVariable(options.Username, options.Password) || !failedLogin.MatchString(err.Error()) {
 		return err
 	}
-	return fault.Mark(fmt.Errorf("%w (%s)", err, adviceVariable), errAdvised)
+	return fault.Mark(fmt.Errorf("%w (%s)", err, fault.AdviceVariable), errAdvised)
 }
 
 func hasVariable(user, password string) bool {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 )
 
 const (
@@ -39,6 +40,6 @@ func (n *ClusterNode) explainAt(server *RedisNode, err error) error {
 	if n.reached.Load() == server || IsErrorReply(err) {
 		advice = ""
 	}
-	err = fmt.Errorf("%w (at %s, %s%s)", err, AddrName(server.addr()), announcedNote, advice)
+	err = fmt.Errorf("%w (at %s, %s%s)", err, redisaddr.Name(server.addr()), announcedNote, advice)
 	return fault.Mark(err, errAnnounced)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 )
 
 // A ClusterNode is a Node that may be a whole Redis Cluster. All keys have one hash tag, so one
@@ -40,7 +41,7 @@ type ClusterNode struct {
 func DialForPrefix(
 	addr, prefix string, own *tls.Config, timeout, connectTimeout time.Duration,
 ) (Node, error) {
-	if !HasHashTag(prefix) || NamesGroup(addr) {
+	if !HasHashTag(prefix) || redisaddr.NamesGroup(addr) {
 		node, err := dialWithTLS(addr, own, timeout, connectTimeout)
 		if err != nil {
 			return nil, err

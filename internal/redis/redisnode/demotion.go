@@ -10,6 +10,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/time/rate"
+
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 )
 
 // replicaRole is the line of INFO that shows a replica.
@@ -78,7 +80,7 @@ func (n *RedisNode) showsDemotion(batch *Batch) bool {
 			return true
 		case "MOVED": // MOVED slot host:port, where an empty host means the same host
 			_, target, _ := strings.Cut(strings.TrimPrefix(err.Error(), "MOVED "), " ")
-			if strings.HasSuffix(canonical(n.addr()), canonical(target)) {
+			if strings.HasSuffix(redisaddr.Canonical(n.addr()), redisaddr.Canonical(target)) {
 				return true
 			}
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 )
 
 // Dial returns a node for an address: host:port, redis://, rediss:// (TLS), unix:// or that of a
@@ -36,7 +37,7 @@ func DialWithTimeouts(addr string, timeout, connectTimeout time.Duration) (*Redi
 func dialWithTLS(
 	addr string, own *tls.Config, timeout, connectTimeout time.Duration,
 ) (*RedisNode, error) {
-	if NamesGroup(addr) {
+	if redisaddr.NamesGroup(addr) {
 		return dialGroup(addr, own, timeout, connectTimeout)
 	}
 	d, name, err := newNodeDialer(addr, own, timeout, connectTimeout)
@@ -57,7 +58,7 @@ type nodeDialer struct {
 func newNodeDialer(
 	addr string, own *tls.Config, timeout, connectTimeout time.Duration,
 ) (d *nodeDialer, name string, err error) {
-	options, name, err := parseAddr(addr)
+	options, name, err := redisaddr.Parse(addr)
 	if err != nil {
 		return nil, "", err
 	}
@@ -180,13 +181,13 @@ func handshakeError(err error) error {
 	var noTLS tls.RecordHeaderError
 	switch {
 	case errors.As(err, &noTLS):
-		return &schemeError{symptom: "answered without TLS", advice: adviceNoTLS, kind: fault.ErrWrongScheme}
+		return &schemeError{symptom: "answered without TLS", advice: fault.AdviceNoTLS, kind: fault.ErrWrongScheme}
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return &schemeError{symptom: fault.ErrSilentHandshake.Error(), advice: adviceNoTLS,
+		return &schemeError{symptom: fault.ErrSilentHandshake.Error(), advice: fault.AdviceNoTLS,
 			kind: fault.ErrSilentHandshake}
 	case closedByPeer(err):
 		return &schemeError{symptom: "closed the connection during the TLS handshake",
-			advice: adviceNoTLS, kind: fault.ErrHungUp}
+			advice: fault.AdviceNoTLS, kind: fault.ErrHungUp}
 	}
 	return err
 }
@@ -220,5 +221,5 @@ func firstReadError(conn net.Conn, err error) error {
 		return err
 	}
 	symptom := fmt.Sprintf("closed the connection before its first reply (%v)", err)
-	return &schemeError{symptom: symptom, advice: adviceTLS + ". " + adviceProxy, kind: fault.ErrHungUp}
+	return &schemeError{symptom: symptom, advice: fault.AdviceTLS + ". " + fault.AdviceProxy, kind: fault.ErrHungUp}
 }

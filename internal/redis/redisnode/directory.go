@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 )
 
 // A directory says which member of a Redis Cluster is the primary of a node's slot.
@@ -41,12 +43,12 @@ func (d *clientDirectory) findPrimary(
 		nothing := func(context.Context, *redis.Client) error { return nil }
 		err := d.client.ForEachMaster(ctx, nothing)
 		if err != nil {
-			return nil, hideAddr(HidePassword(err, d.client), d.client.Options().Addrs...)
+			return nil, redisaddr.HideIn(HidePassword(err, d.client), d.client.Options().Addrs...)
 		}
 	}
 	primary, err := d.client.MasterForKey(ctx, d.key)
 	if err != nil {
-		return nil, hideAddr(HidePassword(err, d.client), d.client.Options().Addrs...)
+		return nil, redisaddr.HideIn(HidePassword(err, d.client), d.client.Options().Addrs...)
 	}
 	if current != nil && current.client == primary {
 		return current, nil
@@ -86,7 +88,7 @@ func (d *seedDirectory) findPrimary(
 		return nil, err
 	}
 	addr := slots.primaryOf(d.slot)
-	if canonical(addr) == canonical(current.addr()) {
+	if redisaddr.Canonical(addr) == redisaddr.Canonical(current.addr()) {
 		return current, nil
 	}
 	return d.dialer.node("", addr), nil
@@ -131,7 +133,7 @@ func (d *seedDirectory) readFromAny(ctx context.Context, addrs []string) (slotMa
 			go func(addr string) {
 				slots, err := d.read(ctx, addr)
 				if err != nil {
-					err = fmt.Errorf("CLUSTER SLOTS at %s: %w", AddrName(addr), err)
+					err = fmt.Errorf("CLUSTER SLOTS at %s: %w", redisaddr.Name(addr), err)
 				}
 				answers <- answer{slots: slots, err: err}
 			}(addrs[asked])

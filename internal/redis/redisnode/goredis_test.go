@@ -10,6 +10,8 @@ import (
 
 	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 )
 
 // The first three tests fail with go-redis 9.22, which is why go.mod requires a later version.
@@ -44,7 +46,7 @@ func TestTheApplicationsCommandsLeaveAConnectionForBatches(t *testing.T) {
 
 func TestAnAddressMayConfigureThePipelinePool(t *testing.T) {
 	t.Parallel()
-	if err := CheckAddr("redis://127.0.0.1:1?pipeline_pool_size=2"); err != nil {
+	if err := redisaddr.Check("redis://127.0.0.1:1?pipeline_pool_size=2"); err != nil {
 		t.Errorf("got %v, want no error, as in earlier releases", err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 )
 
 // A group is what a node keeps of an address that names a Sentinel group. The node uses a failover
@@ -34,7 +35,7 @@ const sentinelSteps = 4
 func dialGroup(
 	addr string, own *tls.Config, timeout, connectTimeout time.Duration,
 ) (*RedisNode, error) {
-	parsed, name, err := parseGroup(addr)
+	parsed, name, err := redisaddr.ParseGroup(addr)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +49,7 @@ func dialGroup(
 	node := WrapWithTimeouts(client, name, timeout, connectTimeout)
 	node.group = &group{sentinelUser: options.SentinelUsername,
 		sentinelPassword: options.SentinelPassword, disconnect: disconnect, primary: primary,
-		sentinels: newSentinelSet(options), lacksPort: lacksPort(addr)}
+		sentinels: newSentinelSet(options), lacksPort: redisaddr.LacksPort(addr)}
 
 	// The client has copied the options for the servers, and reads those for the sentinels later.
 	options.OnConnect = node.group.sentinels.onConnect
@@ -140,9 +141,9 @@ func (g *group) withPortAdvice(err error) error {
 	}
 	switch {
 	case unknownSentinel.MatchString(ReplyText(err)):
-		err = fmt.Errorf("%w (that server is not a sentinel; %s)", err, adviceSentinelPort)
+		err = fmt.Errorf("%w (that server is not a sentinel; %s)", err, fault.AdviceSentinelPort)
 	case g.lacksPort:
-		err = fmt.Errorf("%w (the address has no port, which means 6379; %s)", err, adviceSentinelPort)
+		err = fmt.Errorf("%w (the address has no port, which means 6379; %s)", err, fault.AdviceSentinelPort)
 	default:
 		return err
 	}
@@ -155,7 +156,7 @@ var unknownSentinel = regexp.MustCompile(`(?i)^ERR unknown command\W+sentinel\b`
 // loginError marks err as the failure of a login with these credentials.
 func loginError(err, login error, user, password string) error {
 	if hasVariable(user, password) {
-		err = fmt.Errorf("%w (%s)", err, adviceVariable)
+		err = fmt.Errorf("%w (%s)", err, fault.AdviceVariable)
 	}
 	return fault.Mark(fault.Mark(err, login), errAdvised)
 }

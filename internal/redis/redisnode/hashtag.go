@@ -2,6 +2,7 @@ package redisnode
 
 import (
 	"errors"
+	"regexp"
 	"strings"
 )
 
@@ -33,15 +34,13 @@ func EmptyTagNote(prefix string) string {
 	return ""
 }
 
+var plainTag = regexp.MustCompile(`^[\w.:/-]{1,64}$`)
+
 // SuggestPrefix returns a prefix with a hash tag that resembles the given prefix. It needs no
 // escaping in Go, in a shell's single quotes or in a log.
 func SuggestPrefix(prefix string) string {
 	tag := strings.Trim(prefix, "{}:")
-	unusual := func(r rune) bool {
-		plain := isLetter(r) || strings.ContainsRune("0123456789-_.:/", r)
-		return r > 127 || !plain
-	}
-	if tag == "" || len(tag) > 64 || strings.ContainsFunc(tag, unusual) {
+	if !plainTag.MatchString(tag) {
 		tag = "myapp"
 	}
 	return "{" + tag + "}:"

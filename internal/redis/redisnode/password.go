@@ -7,8 +7,11 @@ import (
 	"regexp"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 )
 
 // A server can repeat a password in its reply, as Redis does with the arguments of a command that
@@ -60,9 +63,9 @@ func hidePassword(err error, password string) error {
 	case safe == text[start:]:
 		return err
 	case isReply:
-		return fmt.Errorf("%s%w", text[:start], cutReply(strings.TrimSpace(safe)+" "+omitted))
+		return fmt.Errorf("%s%w", text[:start], cutReply(strings.TrimSpace(safe)+" "+redisaddr.Omitted))
 	default:
-		return errors.New(text[:start] + safe + omitted)
+		return errors.New(text[:start] + safe + redisaddr.Omitted)
 	}
 }
 
@@ -90,7 +93,7 @@ func indexPassword(text, password string) int {
 	}
 	isWordAt := func(i int) bool {
 		inText := i >= 0 && i < len(text)
-		return inText && (isLetter(rune(text[i])) || unicode.IsDigit(rune(text[i])))
+		return inText && (text[i] >= utf8.RuneSelf || unicode.In(rune(text[i]), unicode.L, unicode.Nd))
 	}
 	for i := 0; i < len(text) && password != ""; i++ {
 		if strings.HasPrefix(text[i:], password) && !isWordAt(i-1) && !isWordAt(i+len(password)) {

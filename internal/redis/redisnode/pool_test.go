@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
 func TestNoConnectionOutlivesItsNode(t *testing.T) {
@@ -46,7 +48,7 @@ func TestAnAnswerMayTakeLongerThanConnecting(t *testing.T) {
 func TestWrongSchemeIsReportedIfTheDialerReturnsLate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		wrong := &schemeError{symptom: "TLS handshake timed out", advice: adviceNoTLS}
+		wrong := &schemeError{symptom: "TLS handshake timed out", advice: fault.AdviceNoTLS}
 		dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 			<-ctx.Done()
 			time.Sleep(time.Millisecond)

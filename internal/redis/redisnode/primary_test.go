@@ -67,10 +67,10 @@ func TestOnlyAPrimaryThatHasNeverAnsweredGetsAdviceOnTLS(t *testing.T) {
 		err, dialErr error
 		advice       string // "": none
 	}{
-		{"redis", io.EOF, nil, adviceGroupTLS},
-		{"rediss", silentHandshake, nil, adviceGroupTLS},
-		{"rediss", fault.ErrTimeout, silentHandshake, adviceGroupTLS}, // during the next dial
-		{"rediss", handshakeError(io.EOF), nil, adviceGroupTLS},
+		{"redis", io.EOF, nil, fault.AdviceGroupTLS},
+		{"rediss", silentHandshake, nil, fault.AdviceGroupTLS},
+		{"rediss", fault.ErrTimeout, silentHandshake, fault.AdviceGroupTLS}, // during the next dial
+		{"rediss", handshakeError(io.EOF), nil, fault.AdviceGroupTLS},
 		{"rediss", io.EOF, nil, ""}, // after the handshake
 		{"rediss", fault.ErrTimeout, syscall.ECONNREFUSED, ""},
 	} {
@@ -121,8 +121,8 @@ func TestAPrimaryThatAnswersWithTLSIsNotBlamedOnTheScheme(t *testing.T) {
 	}
 	defer node.Close()
 	node.group.primary.named("127.0.0.2:6379")
-	alert := &schemeError{symptom: "answered with TLS", advice: adviceTLS, kind: fault.ErrWrongScheme}
-	if got, want := node.Explain(alert).Error(), "answered with TLS. "+adviceGroupTLS; got != want {
+	alert := &schemeError{symptom: "answered with TLS", advice: fault.AdviceTLS, kind: fault.ErrWrongScheme}
+	if got, want := node.Explain(alert).Error(), "answered with TLS. "+fault.AdviceGroupTLS; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

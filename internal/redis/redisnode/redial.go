@@ -11,9 +11,6 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// SentinelAddr is the address that go-redis gives a Sentinel client.
-const SentinelAddr = "FailoverClient"
-
 // A Redialer is a Node that may be able to show where its address leads now.
 type Redialer interface {
 	// HasPlainAddress reports whether only the address says which server is the node. A sentinel or

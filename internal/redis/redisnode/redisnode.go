@@ -10,6 +10,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/time/rate"
+
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 )
 
 // A RedisNode is a Node that uses a go-redis client, created either by Dial or by the user. A
@@ -140,7 +142,7 @@ func (n *RedisNode) withUsersClient(
 ) error {
 	began := time.Now()
 	if err := f(ctx, &connection{client: n.client, pipe: n.client.Pipeline()}); err != nil {
-		return n.Explain(hideAddr(err, n.addr()))
+		return n.Explain(redisaddr.HideIn(err, n.addr()))
 	}
 	n.reached.Store(true)
 	n.trips.add(time.Since(began))

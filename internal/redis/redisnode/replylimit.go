@@ -143,7 +143,7 @@ func (c *boundedConn) Read(p []byte) (int, error) {
 		c.reply.left = MaxPipelineReply
 	}
 	if n > 0 && !c.received && p[0] == tlsAlert {
-		c.err = &schemeError{symptom: "answered with TLS", advice: adviceTLS, kind: fault.ErrWrongScheme}
+		c.err = &schemeError{symptom: "answered with TLS", advice: fault.AdviceTLS, kind: fault.ErrWrongScheme}
 		return 0, c.err
 	}
 	if !c.received {

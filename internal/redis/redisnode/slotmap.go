@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -71,10 +72,10 @@ func parseMember(field any, origin string) (member redis.ClusterNode, ok bool) {
 		return member, true
 	}
 	member.Addr = memberAddr(host, port, origin)
-	return member, len(host) < 256 && !strings.ContainsFunc(host, func(r rune) bool {
-		return r > 127 || (!isLetter(r) && !strings.ContainsRune("0123456789-_.:%", r))
-	})
+	return member, plainHost.MatchString(host)
 }
+
+var plainHost = regexp.MustCompile(`^[\w.:%-]{0,255}$`)
 
 // memberAddr returns the address of a member as the client can reach it. A missing host or port
 // stands for that of origin. So does a loopback address that a remote server announces.

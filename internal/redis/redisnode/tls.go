@@ -5,14 +5,7 @@ import (
 	"crypto/x509"
 	"net"
 	"net/netip"
-	"strings"
 )
-
-// UsesTLS reports whether an address begins with rediss:// or valkeys://.
-func UsesTLS(addr string) bool {
-	scheme, _ := cutScheme(normalize(addr))
-	return strings.EqualFold(scheme, "rediss://")
-}
 
 // tlsSettings are those of one rediss:// address.
 type tlsSettings struct {

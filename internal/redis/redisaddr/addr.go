@@ -1,4 +1,4 @@
-package redisnode
+package redisaddr
 
 import (
 	"errors"
@@ -16,22 +16,22 @@ import (
 // maxAddr is the length of an address, in bytes, at most. It has room for tokens as passwords.
 const maxAddr = 16 << 10
 
-// SameAddr reports whether two addresses name the same server, or the same Sentinel group. It
+// Same reports whether two addresses name the same server, or the same Sentinel group. It
 // compares their normalized text and does not resolve host names.
-func SameAddr(a, b string) bool {
+func Same(a, b string) bool {
 	if NamesGroup(a) && NamesGroup(b) {
 		return sameGroup(a, b)
 	}
-	optionsA, _, errA := parseAddr(a)
-	optionsB, _, errB := parseAddr(b)
+	optionsA, _, errA := Parse(a)
+	optionsB, _, errB := Parse(b)
 	if errA != nil || errB != nil {
 		return a == b
 	}
-	return optionsA.Network == optionsB.Network && canonical(optionsA.Addr) == canonical(optionsB.Addr)
+	return optionsA.Network == optionsB.Network && Canonical(optionsA.Addr) == Canonical(optionsB.Addr)
 }
 
-// canonical normalizes a host:port address.
-func canonical(addr string) string {
+// Canonical normalizes a host:port address.
+func Canonical(addr string) string {
 	host, port, err := net.SplitHostPort(strings.ToLower(addr))
 	if err != nil {
 		return addr
@@ -49,8 +49,8 @@ func canonical(addr string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// CheckAddr validates an address without connecting.
-func CheckAddr(addr string) error {
+// Check validates an address without connecting.
+func Check(addr string) error {
 	_, err := checkedName(addr)
 	return err
 }
@@ -58,19 +58,19 @@ func CheckAddr(addr string) error {
 // checkedName validates the address of a server or of a group, and returns its display name.
 func checkedName(addr string) (name string, err error) {
 	if NamesGroup(addr) {
-		_, name, err = parseGroup(addr)
+		_, name, err = ParseGroup(addr)
 	} else {
-		_, name, err = parseAddr(addr)
+		_, name, err = Parse(addr)
 	}
 	return name, err
 }
 
-// parseAddr returns the go-redis options for a server's address, and its display name without the
+// Parse returns the go-redis options for a server's address, and its display name without the
 // password. It ignores white space around the address, which strings.Split leaves in a list.
 //
 // An error does not quote the address. In a form that is not understood, any part can be a
 // password. So can the whole, if a list was split at a comma in one.
-func parseAddr(addr string) (*redis.Options, string, error) {
+func Parse(addr string) (*redis.Options, string, error) {
 	if len(addr) > maxAddr {
 		return nil, "", fmt.Errorf("bad address: it has %d bytes; the limit is %d: write one"+
 			" host:port or one URL", len(addr), maxAddr)
@@ -155,4 +155,26 @@ func isLetter(r rune) bool {
 	lower := 'a' <= r && r <= 'z'
 	upper := 'A' <= r && r <= 'Z'
 	return lower || upper || r > 127
+}
+
+// UsesTLS reports whether an address begins with rediss:// or valkeys://.
+func UsesTLS(addr string) bool {
+	scheme, _ := cutScheme(normalize(addr))
+	return strings.EqualFold(scheme, "rediss://")
+}
+
+// DatabaseOf returns the number of the database that an address selects, or "" if it is invalid.
+func DatabaseOf(addr string) string {
+	if NamesGroup(addr) {
+		options, _, err := ParseGroup(addr)
+		if err != nil {
+			return ""
+		}
+		return strconv.Itoa(options.DB)
+	}
+	options, _, err := Parse(addr)
+	if err != nil {
+		return ""
+	}
+	return strconv.Itoa(options.DB)
 }

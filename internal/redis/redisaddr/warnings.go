@@ -1,4 +1,4 @@
-package redisnode
+package redisaddr
 
 import (
 	"net"
@@ -7,11 +7,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
-// AddrWarnings explains a valid address whose meaning may not be the intended one.
-func AddrWarnings(addr string) (warnings []string) {
+// Warnings explains a valid address whose meaning may not be the intended one.
+func Warnings(addr string) (warnings []string) {
 	addr = normalize(addr)
 	server := addr
 	if NamesGroup(addr) {
@@ -36,8 +37,8 @@ func AddrWarnings(addr string) (warnings []string) {
 		warnings = append(warnings, "has no host and means "+options.Addr+", on this machine")
 	case ip.IsUnspecified():
 		warnings = append(warnings, "means this machine")
-	case NamesGroup(addr) && lacksPort(addr):
-		warnings = append(warnings, "has no port and means 6379; "+adviceSentinelPort)
+	case NamesGroup(addr) && LacksPort(addr):
+		warnings = append(warnings, "has no port and means 6379; "+fault.AdviceSentinelPort)
 	case strings.HasSuffix(u.Host, ":"):
 		warnings = append(warnings, "has an empty port and means 6379")
 	}

@@ -1,4 +1,4 @@
-package redisnode
+package redisaddr
 
 import (
 	"cmp"
@@ -13,7 +13,7 @@ import (
 // Addresses come from environment variables and files, where most mistakes happen: a variable is
 // empty, holds something else, or was not expanded. An address is rejected if it cannot reach a
 // server, or would reach a different server than it appears to name. Any other address is used
-// as it is, and AddrWarnings explains it if it may be surprising.
+// as it is, and Warnings explains it if it may be surprising.
 
 // parse returns the go-redis options for the address, or a description of the problem.
 func (p *addrParts) parse(addr string) (options *redis.Options, problem string) {

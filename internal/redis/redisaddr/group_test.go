@@ -1,11 +1,11 @@
-package redisnode_test
+package redisaddr_test
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 )
 
 // A plan prints the name, so it must be an address of the same group.
@@ -25,13 +25,13 @@ func TestTheNameOfAGroupLacksOnlyTheLogins(t *testing.T) {
 		{"redis://s1:1?master_name=m&pass%77ord=secret", "redis://s1:1?master_name=m"},
 	} {
 		addr, want := c[0], c[1]
-		if err := redisnode.CheckAddr(addr); err != nil {
-			t.Errorf("CheckAddr(%q): %v", addr, err)
+		if err := redisaddr.Check(addr); err != nil {
+			t.Errorf("Check(%q): %v", addr, err)
 		}
-		if got := redisnode.AddrName(addr); got != want || !redisnode.SameAddr(addr, got) {
-			t.Errorf("AddrName(%q) = %q, want the same group as %q", addr, got, want)
+		if got := redisaddr.Name(addr); got != want || !redisaddr.Same(addr, got) {
+			t.Errorf("Name(%q) = %q, want the same group as %q", addr, got, want)
 		}
-		if got := redisnode.HasCredentials(addr); got != (addr != want) {
+		if got := redisaddr.HasCredentials(addr); got != (addr != want) {
 			t.Errorf("HasCredentials(%q) = %v", addr, got)
 		}
 	}
@@ -47,8 +47,8 @@ func TestAGroupIsKnownByItsNameAndOneSentinel(t *testing.T) {
 		"redis://s3:1?master_name=m":           false,
 		"redis://s1:1":                         false,
 	} {
-		if got := redisnode.SameAddr(group, other); got != want {
-			t.Errorf("SameAddr(%q, %q) = %v, want %v", group, other, got, want)
+		if got := redisaddr.Same(group, other); got != want {
+			t.Errorf("Same(%q, %q) = %v, want %v", group, other, got, want)
 		}
 	}
 }
@@ -117,7 +117,7 @@ func TestErrorsOfAGroupsAddressNameTheMistake(t *testing.T) {
 		{group + "&route_by_latency=true", "locks need the primary"},
 	} {
 		addr, want := c[0], c[1]
-		text := fmt.Sprint(redisnode.CheckAddr(addr), " ", redisnode.AddrName(addr))
+		text := fmt.Sprint(redisaddr.Check(addr), " ", redisaddr.Name(addr))
 		if !strings.Contains(text, want) || strings.Contains(text, "secret") {
 			t.Errorf("%s: got %s, want %q and no password", addr, text, want)
 		}
@@ -126,7 +126,7 @@ func TestErrorsOfAGroupsAddressNameTheMistake(t *testing.T) {
 
 func TestAGroupsAddressGetsTheUsualWarnings(t *testing.T) {
 	t.Parallel()
-	got := fmt.Sprint(redisnode.AddrWarnings("redis://secret@:1?master_name=m&read_timeout=1s"))
+	got := fmt.Sprint(redisaddr.Warnings("redis://secret@:1?master_name=m&read_timeout=1s"))
 	for _, want := range []string{"has no host", "has a user and no password", "read_timeout"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("got %s, want %q", got, want)
@@ -142,7 +142,7 @@ func TestTheDatabaseOfAGroupIsRead(t *testing.T) {
 		"redis://s1:1/2?master_name=m&db=3":             "3",
 		"redis://s1:1/2?master_name=":                   "",
 	} {
-		if got := redisnode.DatabaseOf(addr); got != want {
+		if got := redisaddr.DatabaseOf(addr); got != want {
 			t.Errorf("DatabaseOf(%q) = %q, want %q", addr, got, want)
 		}
 	}
@@ -156,22 +156,8 @@ func TestAGroupWithoutAPortIsWarnedOfTheUsualOne(t *testing.T) {
 		"redis://s1:6379?master_name=m":  false,
 		"redis://s1":                     false,
 	} {
-		if got := fmt.Sprint(redisnode.AddrWarnings(addr)); strings.Contains(got, "26379") != want {
+		if got := fmt.Sprint(redisaddr.Warnings(addr)); strings.Contains(got, "26379") != want {
 			t.Errorf("%s: got %s, want a warning: %v", addr, got, want)
-		}
-	}
-}
-
-func TestAShortNameKeepsWhatIdentifiesTheNode(t *testing.T) {
-	t.Parallel()
-	for name, want := range map[string]string{
-		"a:1":                          "a:1",
-		"redis://a:1/3?pool_size=7":    "redis://a:1/3",
-		"unix:///a?client_name=x&db=3": "unix:///a?db=3",
-		"redis://a:1?addr=b%3A1&db=3&master_name=m": "redis://a:1?db=3&master_name=m",
-	} {
-		if got := redisnode.ShortName(name); got != want {
-			t.Errorf("%s: got %s, want %s", name, got, want)
 		}
 	}
 }

@@ -1,11 +1,11 @@
-package redisnode_test
+package redisaddr_test
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 )
 
 func TestAPasswordBehindAnEscapedSeparatorIsRefusedAndHidden(t *testing.T) {
@@ -18,7 +18,7 @@ func TestAPasswordBehindAnEscapedSeparatorIsRefusedAndHidden(t *testing.T) {
 		"unix:///run/redis.sock%3Fpassword%3Dsecret",
 		"redis%3A%2F%2F%3Asecret%40a%3A1",
 	} {
-		err, name := redisnode.CheckAddr(addr), redisnode.AddrName(addr)
+		err, name := redisaddr.Check(addr), redisaddr.Name(addr)
 		if err == nil || strings.Contains(fmt.Sprint(err, name), "secret") {
 			t.Errorf("%s: got %v and the name %s, want an error and no password", addr, err, name)
 		}
@@ -27,7 +27,7 @@ func TestAPasswordBehindAnEscapedSeparatorIsRefusedAndHidden(t *testing.T) {
 
 func TestAServersAddressWithAnHTMLAmpersandWorksWithAWarning(t *testing.T) {
 	t.Parallel()
-	got := fmt.Sprint(redisnode.AddrWarnings("redis://a:1?protocol=3&amp;db=2"))
+	got := fmt.Sprint(redisaddr.Warnings("redis://a:1?protocol=3&amp;db=2"))
 	if !strings.Contains(got, "&amp;") {
 		t.Errorf("got %s, want a warning about &amp;", got)
 	}

@@ -1,4 +1,4 @@
-package redisnode
+package redisaddr
 
 import (
 	"errors"
@@ -11,8 +11,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
-// omitted stands for text that may be a password.
-const omitted = "..."
+// Omitted stands for text that may be a password.
+const Omitted = "..."
 
 // hostPattern matches an IPv6 address, or text without any delimiter of a connection string. A %
 // can stand for any delimiter.
@@ -26,9 +26,9 @@ var (
 	leadingHost = regexp.MustCompile(`^` + hostPattern + `:(\d{1,5}[\s,;:/?])?`)
 )
 
-// AddrName returns the display name of an address, without credentials. The address can be any
+// Name returns the display name of an address, without credentials. The address can be any
 // text, as that of a user's client can.
-func AddrName(addr string) string {
+func Name(addr string) string {
 	if name, err := checkedName(addr); err == nil {
 		return name
 	}
@@ -57,11 +57,11 @@ func (p *addrParts) validName(addr string) string {
 func (p *addrParts) invalidName() string {
 	switch {
 	case strings.ContainsAny(p.userinfo, "=?\"' \t\n"+separators): // the @ may be in a password
-		return omitted
+		return Omitted
 	case plainName.MatchString(p.hostPort):
 		return p.scheme + p.hostPort
 	}
-	return p.scheme + leadingHost.FindString(p.hostPort) + omitted
+	return p.scheme + leadingHost.FindString(p.hostPort) + Omitted
 }
 
 // urlSign matches the scheme, options or credentials of a URL.
@@ -73,10 +73,10 @@ func isPlainPath(path string) bool {
 	return !urlSign.MatchString(path) && !passwordSetting.MatchString(path)
 }
 
-// SocketName is like AddrName, for the Unix socket of a user's client.
+// SocketName is like Name, for the Unix socket of a user's client.
 func SocketName(path string) string {
 	if !isPlainPath(path) {
-		return omitted
+		return Omitted
 	}
 	return safetext.Text(path)
 }
@@ -91,10 +91,10 @@ func MayHoldPassword(text string) bool { return addrSign.MatchString(text) }
 var errClientAddr = errors.New("the go-redis client's address is not host:port or a socket's" +
 	" path; for a URL, use redis.ParseURL, and set a password in the client's options")
 
-// hideAddr replaces an error in which package net quotes an address of a user's client, unless the
+// HideIn replaces an error in which package net quotes an address of a user's client, unless the
 // addresses may be shown in full.
-func hideAddr(err error, addrs ...string) error {
-	isSecret := func(addr string) bool { return AddrName(addr) != addr }
+func HideIn(err error, addrs ...string) error {
+	isSecret := func(addr string) bool { return Name(addr) != addr }
 	_, malformed := errors.AsType[*net.AddrError](err)
 	_, unknown := errors.AsType[*net.DNSError](err)
 	if (malformed || unknown) && slices.ContainsFunc(addrs, isSecret) {

@@ -1,4 +1,4 @@
-package redisnode
+package redisaddr
 
 import (
 	"cmp"
@@ -21,12 +21,11 @@ import (
 const groupForm = "for Sentinel, write redis://:sentinel-password@s1:26379/0?master_name=mymaster" +
 	"&addr=s2:26379&password=server-password"
 
-var (
-	// groupURL matches the start of a group's address, which need not be valid.
-	groupURL = regexp.MustCompile(`^(?i:rediss?)://.*\?(.*&)?master_name(=|&|$)`)
-	// hostInQuery matches a query that began inside the sentinels' credentials.
-	hostInQuery = regexp.MustCompile(`@[^?]*\?`)
-)
+// groupURL matches the start of a group's address, which need not be valid.
+var groupURL = regexp.MustCompile(`^(?i:rediss?)://.*\?(.*&)?master_name(=|&|$)`)
+
+// hostInQuery matches a query that began inside the sentinels' credentials.
+var hostInQuery = regexp.MustCompile(`@[^?]*\?`)
 
 // NamesGroup reports whether an address, valid or not, is meant to name a Sentinel group.
 func NamesGroup(addr string) bool {
@@ -46,8 +45,8 @@ func isLogin(option string) bool {
 	return values.Has("username") || values.Has("password")
 }
 
-// parseGroup is parseAddr for an address that names a group.
-func parseGroup(addr string) (*redis.FailoverOptions, string, error) {
+// ParseGroup is Parse for an address that names a group.
+func ParseGroup(addr string) (*redis.FailoverOptions, string, error) {
 	addr = normalize(addr)
 	options, problem := groupOptions(addr)
 	if problem != "" {
@@ -55,7 +54,7 @@ func parseGroup(addr string) (*redis.FailoverOptions, string, error) {
 	}
 	base, query, _ := strings.Cut(addr, "?")
 	shown := slices.DeleteFunc(strings.Split(query, "&"), isLogin)
-	return options, AddrName(base) + "?" + safetext.Text(strings.Join(shown, "&")), nil
+	return options, Name(base) + "?" + safetext.Text(strings.Join(shown, "&")), nil
 }
 
 // groupOptions returns the go-redis options for a group, or a description of the problem.
@@ -194,35 +193,21 @@ func inOption(name, problem string) string {
 // sameGroup reports whether two addresses have the same master name, and a sentinel in common.
 // Sentinels can watch several groups, and the groups of other sentinels can have the same name.
 func sameGroup(a, b string) bool {
-	groupA, _, errA := parseGroup(a)
-	groupB, _, errB := parseGroup(b)
+	groupA, _, errA := ParseGroup(a)
+	groupB, _, errB := ParseGroup(b)
 	if errA != nil || errB != nil {
 		return a == b
 	}
 	inB := func(sentinel string) bool {
 		return slices.ContainsFunc(groupB.SentinelAddrs, func(other string) bool {
-			return canonical(sentinel) == canonical(other)
+			return Canonical(sentinel) == Canonical(other)
 		})
 	}
 	return groupA.MasterName == groupB.MasterName && slices.ContainsFunc(groupA.SentinelAddrs, inB)
 }
 
-// lacksPort reports whether the valid address of a group has no port for its first sentinel.
-func lacksPort(addr string) bool {
+// LacksPort reports whether the valid address of a group has no port for its first sentinel.
+func LacksPort(addr string) bool {
 	u, err := url.Parse(normalize(addr))
 	return err == nil && u.Port() == ""
-}
-
-// ShortName returns a display name with only the options that say which node it is: the database,
-// and the name of a group.
-func ShortName(name string) string {
-	base, query, _ := strings.Cut(name, "?")
-	options := slices.DeleteFunc(strings.Split(query, "&"), func(option string) bool {
-		key, _, _ := strings.Cut(option, "=")
-		return key != "db" && key != "master_name"
-	})
-	if len(options) == 0 {
-		return base
-	}
-	return base + "?" + strings.Join(options, "&")
 }

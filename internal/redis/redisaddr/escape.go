@@ -1,4 +1,4 @@
-package redisnode
+package redisaddr
 
 import (
 	"net/url"

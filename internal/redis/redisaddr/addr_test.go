@@ -1,4 +1,4 @@
-package redisnode_test
+package redisaddr_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
@@ -29,14 +30,14 @@ func TestAddrNames(t *testing.T) {
 		"unix://user:secret@/run/redis.sock?db=1": "unix:///run/redis.sock?db=1",
 		"unix:///run/redis@1.sock":                "unix:///run/redis@1.sock",
 	} {
-		if got := redisnode.AddrName(addr); got != want {
-			t.Errorf("AddrName(%q) = %q, want %q", addr, got, want)
+		if got := redisaddr.Name(addr); got != want {
+			t.Errorf("Name(%q) = %q, want %q", addr, got, want)
 		}
 		if strings.Contains(addr, "se@cret") {
 			continue // its name hides the password, but it is not a valid URL
 		}
-		if err := redisnode.CheckAddr(addr); err != nil && !strings.Contains(addr, "password=") {
-			t.Errorf("CheckAddr(%q): %v", addr, err)
+		if err := redisaddr.Check(addr); err != nil && !strings.Contains(addr, "password=") {
+			t.Errorf("Check(%q): %v", addr, err)
 		}
 		node, err := redisnode.Dial(addr, time.Second)
 		if err != nil {
@@ -67,16 +68,16 @@ func TestAddrErrorsHidePasswords(t *testing.T) {
 		"redis://:1#secret@host:1", "unix://:secret/1@/x", "redis://host:1/%zz?password=secret",
 		"redis:///:secret@host:1", "user:secret", "redis://secret?a;b@host:1",
 	} {
-		err := redisnode.CheckAddr(addr)
+		err := redisaddr.Check(addr)
 		if err == nil {
-			t.Errorf("CheckAddr(%q) returned no error", addr)
+			t.Errorf("Check(%q) returned no error", addr)
 			continue
 		}
 		if strings.Contains(err.Error(), "secret") {
-			t.Errorf("CheckAddr(%q) shows the password: %v", addr, err)
+			t.Errorf("Check(%q) shows the password: %v", addr, err)
 		}
 		if _, dialErr := redisnode.Dial(addr, time.Second); dialErr == nil {
-			t.Errorf("Dial(%q) accepted an address that CheckAddr rejects", addr)
+			t.Errorf("Dial(%q) accepted an address that Check rejects", addr)
 		}
 	}
 }
@@ -209,10 +210,10 @@ func TestAddrErrorsExplainConfigurationMistakes(t *testing.T) {
 		"redis://:" + strings.Repeat("secret", 1<<12) + "@redis":            "the limit is 16384",
 		"redis://s?master_name=m" + strings.Repeat("&addr=secret:1", 1<<11): "the limit is 16384",
 	} {
-		err := redisnode.CheckAddr(addr)
+		err := redisaddr.Check(addr)
 		if text := fmt.Sprint(err); !strings.Contains(text, want) || len(text) > 600 ||
 			!safetext.IsPlain(text) || strings.Contains(text, "secret") {
-			t.Errorf("CheckAddr(%.80q): got %.700q, want it to say %q", addr, text, want)
+			t.Errorf("Check(%.80q): got %.700q, want it to say %q", addr, text, want)
 		}
 	}
 }
@@ -233,7 +234,7 @@ func TestPasswordsThatNeedEscapes(t *testing.T) {
 		"/?#hunter2###":    "needs %23 for #, %2F for /, %3F for ?",
 		"hunter2%5E!$&'()": "",
 	} {
-		err := redisnode.CheckAddr("redis://:" + password + "@127.0.0.1:1")
+		err := redisaddr.Check("redis://:" + password + "@127.0.0.1:1")
 		if got := fmt.Sprint(err); !strings.HasSuffix(got, want) || strings.Contains(got, "hunter2") ||
 			(want == "" && err != nil) {
 			t.Errorf("with the password %q: got %s, want %q at the end", password, got, want)
@@ -257,7 +258,7 @@ func TestAPasswordThatIsAVariable(t *testing.T) {
 		":${}":                          "needs %7B for {, %7D for }",
 		":${hunter2":                    "needs %7B for {",
 	} {
-		err := redisnode.CheckAddr("redis://" + user + "@127.0.0.1:1")
+		err := redisaddr.Check("redis://" + user + "@127.0.0.1:1")
 		if got := fmt.Sprint(err); !strings.HasSuffix(got, want) || strings.Contains(got, "hunter2") {
 			t.Errorf("with %q: got %s, want %q at the end", user, got, want)
 		}
@@ -286,19 +287,19 @@ func TestSurprisingAddrsAreAcceptedWithWarnings(t *testing.T) {
 		"redis://secret@redis:6379": "a password needs a colon before it",
 		"redis://redis?read_timeout=3s&max_retries=5": "without effect on locks: max_retries, read_timeout",
 	} {
-		if err := redisnode.CheckAddr(addr); err != nil {
+		if err := redisaddr.Check(addr); err != nil {
 			t.Errorf("%v; earlier releases accepted this address", err)
 		}
-		warnings := redisnode.AddrWarnings(addr)
+		warnings := redisaddr.Warnings(addr)
 		if got := strings.Join(warnings, "; "); !strings.Contains(got, want) ||
 			(got == "") != (want == "") ||
 			strings.Contains(got, "secret") {
-			t.Errorf("AddrWarnings(%q) = %q, want %q", addr, got, want)
+			t.Errorf("Warnings(%q) = %q, want %q", addr, got, want)
 		}
 		// Handles of detached locks store node names. The name of "redis://" has always been
 		// "redis:".
-		if name := redisnode.AddrName(addr); !redisnode.SameAddr(addr, name) && name != "redis:" {
-			t.Errorf("%q is not found by its name, %s", addr, redisnode.AddrName(addr))
+		if name := redisaddr.Name(addr); !redisaddr.Same(addr, name) && name != "redis:" {
+			t.Errorf("%q is not found by its name, %s", addr, redisaddr.Name(addr))
 		}
 	}
 }
@@ -316,8 +317,8 @@ func TestURLOptionsAreAppliedOrReportedAsIgnored(t *testing.T) {
 		o.ConnMaxLifetime != 77*time.Second || o.DB != 7 || o.Protocol != 3 {
 		t.Errorf("options of %s were not applied: %+v", applied, o)
 	}
-	if warnings := redisnode.AddrWarnings(applied); warnings != nil {
-		t.Errorf("AddrWarnings(%q) = %q, want none", applied, warnings)
+	if warnings := redisaddr.Warnings(applied); warnings != nil {
+		t.Errorf("Warnings(%q) = %q, want none", applied, warnings)
 	}
 	for _, option := range []string{
 		"dial_timeout=7s", "max_active_conns=7", "max_idle_conns=7", "max_retries=7", "min_idle_conns=7",
@@ -325,7 +326,7 @@ func TestURLOptionsAreAppliedOrReportedAsIgnored(t *testing.T) {
 		"write_timeout=7s",
 	} {
 		name, _, _ := strings.Cut(option, "=")
-		if got := fmt.Sprint(redisnode.AddrWarnings(applied + "&" + option)); !strings.Contains(got,
+		if got := fmt.Sprint(redisaddr.Warnings(applied + "&" + option)); !strings.Contains(got,
 			"on locks: "+name+";") {
 			t.Errorf("%s: got %s, want a warning that it has no effect", option, got)
 		}
@@ -364,9 +365,9 @@ func FuzzAddr(f *testing.F) {
 			return
 		}
 		addr := before + secret + more + "@" + after
-		err := redisnode.CheckAddr(addr)
-		for _, text := range append(redisnode.AddrWarnings(addr), fmt.Sprint(err),
-			redisnode.AddrName(addr)) {
+		err := redisaddr.Check(addr)
+		for _, text := range append(redisaddr.Warnings(addr), fmt.Sprint(err),
+			redisaddr.Name(addr)) {
 			if strings.Contains(text, secret) {
 				t.Errorf("%q shows the password: %q", addr, text)
 			}
@@ -398,8 +399,8 @@ func TestSameAddr(t *testing.T) {
 		{"nonsense", "nonsense", true},
 		{"nonsense", "host:1", false},
 	} {
-		if got := redisnode.SameAddr(c.a, c.b); got != c.want {
-			t.Errorf("SameAddr(%q, %q) = %v, want %v", c.a, c.b, got, c.want)
+		if got := redisaddr.Same(c.a, c.b); got != c.want {
+			t.Errorf("Same(%q, %q) = %v, want %v", c.a, c.b, got, c.want)
 		}
 	}
 }
@@ -409,7 +410,7 @@ func TestPasswordOfAURLMayLookLikeASetting(t *testing.T) {
 	for _, password := range []string{"x;pwd=y", "7a&auth=y", "x,password=y"} {
 		for _, user := range []string{"", "app"} {
 			addr := "redis://" + user + ":" + password + "@127.0.0.1:6379"
-			if err := redisnode.CheckAddr(addr); err != nil {
+			if err := redisaddr.Check(addr); err != nil {
 				t.Errorf("%s: got %v, want no error", addr, err)
 			}
 		}
@@ -420,7 +421,7 @@ func TestCredentialsAreNotTakenForASocketPath(t *testing.T) {
 	t.Parallel()
 	for _, addr := range []string{"unix:///:secret@/r.sock", "UNIX:///app:secret@run/r.sock",
 		"unix:///:a/secret@/r.sock", "unix://:/secret@/r.sock", "unix://app:7/secret@/r.sock"} {
-		name, err := redisnode.AddrName(addr), redisnode.CheckAddr(addr)
+		name, err := redisaddr.Name(addr), redisaddr.Check(addr)
 		if err == nil || strings.Contains(fmt.Sprint(name, err), "secret") {
 			t.Errorf("%s: got %q and %v, want an error and no password", addr, name, err)
 		}
@@ -428,7 +429,7 @@ func TestCredentialsAreNotTakenForASocketPath(t *testing.T) {
 	for _, addr := range []string{"unix://app:secret@/run/redis@1.sock", "unix:///run/a:1/r@1.sock",
 		"unix:///r.sock?client_name=a:b@c", "unix:///redis:1", "unix://:a%2Fb@/r.sock",
 		"unix:///redis:1/r%401.sock?client_name=a%40b"} {
-		if err := redisnode.CheckAddr(addr); err != nil {
+		if err := redisaddr.Check(addr); err != nil {
 			t.Errorf("%s: got %v, want no error", addr, err)
 		}
 	}

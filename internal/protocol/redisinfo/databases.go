@@ -1,25 +1,8 @@
-package redisnode
+package redisinfo
 
 import (
 	"regexp"
-	"strconv"
 )
-
-// DatabaseOf returns the number of the database that an address selects, or "" if it is invalid.
-func DatabaseOf(addr string) string {
-	if NamesGroup(addr) {
-		options, _, err := parseGroup(addr)
-		if err != nil {
-			return ""
-		}
-		return strconv.Itoa(options.DB)
-	}
-	options, _, err := parseAddr(addr)
-	if err != nil {
-		return ""
-	}
-	return strconv.Itoa(options.DB)
-}
 
 // keyspaceLine matches the line of INFO for a database that has keys.
 var keyspaceLine = regexp.MustCompile(`(?m)^db(\d+):keys=[1-9]`)
