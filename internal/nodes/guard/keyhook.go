@@ -34,15 +34,11 @@ func (h *keyHook) refusal() error {
 
 // probeKeyHook looks for a hook that renames keys, until a probe has ruled one out.
 func (g *Guard) probeKeyHook(ctx context.Context) (refusal, err error) {
-	if g.keyHook.ruledOut.Load() {
-		return nil, nil
-	}
-	node, mayHaveHooks := g.node.(redisnode.KeyProber)
-	if !mayHaveHooks || g.settings.ReadOnly {
+	if g.keyHook.ruledOut.Load() || g.settings.ReadOnly {
 		return nil, nil
 	}
 	defer redisnode.RecoverAsError(&err)
-	found, err := node.MissesScriptKeys(ctx, g.commands.Keys.Lock("ql:probe"))
+	found, err := g.node.MissesScriptKeys(ctx, g.commands.Keys.Lock("ql:probe"))
 	if err != nil { // as from a hook that is a circuit breaker; a later request probes again
 		return g.keyHook.refusal(), nil
 	}

@@ -28,7 +28,7 @@ func (l *link) Exec(ctx context.Context, batch *redisnode.Batch) (err error) {
 	}
 	batch.Sent = l.now()
 	if err = redisnode.AsTimeout(l.node.Exec(ctx, batch)); err == nil {
-		stepped := l.clock.sample(batch, batch.Sent, l.now(), redisnode.IsTestServer(l.node))
+		stepped := l.clock.sample(batch, batch.Sent, l.now(), l.node.IsTestServer())
 		// Never clear batch.Stepped here. Suppose that a reply shows a clock step, and that the
 		// batch is sent again because a connection breaks. Meanwhile the clock watch attributes the
 		// step to the local clocks and clears it, so the second reply shows no step. If the flag

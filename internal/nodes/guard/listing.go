@@ -137,10 +137,7 @@ func (g *Guard) readListing(ctx context.Context, id string) (list listing, refus
 	if g.isCluster() {
 		return g.readClusterListing(ctx, list)
 	}
-	servers, err := 0, redisnode.ErrOwnFailoverClient
-	if counter, ok := g.node.(redisnode.ServerCounter); ok {
-		servers, err = counter.CountServers(ctx)
-	}
+	servers, err := g.node.CountServers(ctx)
 	switch {
 	case errors.Is(err, redisnode.ErrOwnFailoverClient):
 		list.obstacle = errOwnFailoverClient

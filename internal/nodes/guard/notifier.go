@@ -144,7 +144,7 @@ func (g *Guard) ReportCheck(refusal error) {
 
 // warnOfMissedHooks logs once if checks of the node's address bypass the dial hooks of its client.
 func (n *notifier) warnOfMissedHooks(node redisnode.Node) {
-	if node, ok := node.(redisnode.HookedRedialer); ok && node.MissesDialHooks() {
+	if node.MissesDialHooks() {
 		n.warnOnce(warnDialHooks)
 	}
 }

@@ -122,7 +122,7 @@ func (b *breaker) ignoreBefore(t time.Time) {
 // Called with m.mu held.
 func (b *breaker) open(err error, sentAt time.Time) (dropped []*Request, opened bool) {
 	m := b.m
-	if b.err() != nil || b.countsFrom.After(sentAt) || redisnode.IsTestServer(m.node) {
+	if b.err() != nil || b.countsFrom.After(sentAt) || m.node.IsTestServer() {
 		return nil, false
 	}
 	opened = b.failure == nil

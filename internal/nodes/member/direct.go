@@ -43,11 +43,7 @@ func (g *Group) interrupt() {
 // allowsDirect reports whether callers may send their own requests. With several nodes, a caller
 // would wait for a node that the majority does not need.
 func allowsDirect(nodes []redisnode.Node) bool {
-	if len(nodes) != 1 {
-		return false
-	}
-	node, ok := nodes[0].(redisnode.Aborter)
-	return ok && node.CanAbort()
+	return len(nodes) == 1 && nodes[0].CanAbort()
 }
 
 // isAlone reports whether r is the only request to a near node, and the last batch had only one

@@ -79,7 +79,7 @@ func (h *healthCheck) start() redisnode.Listener {
 			m.health.connectionChanged(event)
 		}
 	})
-	if m.isJoining() || redisnode.IsTestServer(m.node) {
+	if m.isJoining() || m.node.IsTestServer() {
 		listener.Close()
 		return listener
 	}
@@ -178,7 +178,7 @@ func (h *healthCheck) scheduleNext(refusal error) {
 	m := h.m
 	switch {
 	case m.closed:
-	case redisnode.IsTestServer(m.node):
+	case m.node.IsTestServer():
 		h.stop()
 		go m.health.hints.replaceShared(m)
 	case h.rerun:
@@ -195,7 +195,7 @@ func (h *healthCheck) scheduleNext(refusal error) {
 // is failing or has just refused a vote.
 func (h *healthCheck) check() (refusal, err error) {
 	m := h.m
-	if redisnode.IsTestServer(m.node) {
+	if m.node.IsTestServer() {
 		return nil, nil
 	}
 	if m.breaker.isOpen() {
@@ -223,7 +223,7 @@ func (h *healthCheck) check() (refusal, err error) {
 	}
 	if err == nil && refusal == nil && m.HasConnections() {
 		refusal = h.tryWriteIfDue(ctx)
-		if !redisnode.IsTestServer(m.node) {
+		if !m.node.IsTestServer() {
 			m.workers.stay.Store(true)
 		}
 	}

@@ -47,7 +47,7 @@ func (g *Group) WatchControls(wake func()) (stop func()) {
 
 // subscribe is called with h.mu held.
 func (h *hints) subscribe(m *member) {
-	if h.shared != nil && !redisnode.IsTestServer(m.node) {
+	if h.shared != nil && !m.node.IsTestServer() {
 		h.shared[m.index].Subscribe(h.channel)
 		return
 	}

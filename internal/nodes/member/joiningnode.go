@@ -9,11 +9,17 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// A JoiningNode stands in for the joining node of that name, and does no I/O.
-type JoiningNode string
+// A JoiningNode stands in for a joining node, and does no I/O.
+type JoiningNode struct {
+	redisnode.Defaults
+	name string
+}
+
+// NewJoiningNode returns the stand-in for the node of that name.
+func NewJoiningNode(name string) JoiningNode { return JoiningNode{name: name} }
 
 // Name returns the name of the node.
-func (n JoiningNode) Name() string { return string(n) }
+func (n JoiningNode) Name() string { return n.name }
 
 // Exec returns ErrJoining.
 func (JoiningNode) Exec(context.Context, *redisnode.Batch) error { return ErrJoining }
@@ -44,7 +50,7 @@ func replaceJoining(nodes []redisnode.Node, joining vote.Set) []redisnode.Node {
 	nodes = slices.Clone(nodes)
 	for i, node := range nodes {
 		if joining.Has(i) {
-			nodes[i] = JoiningNode(node.Name())
+			nodes[i] = NewJoiningNode(node.Name())
 			_ = node.Close() // it has no connection that could fail to close
 		}
 	}

@@ -85,21 +85,13 @@ func (m *member) fullHandshake(ctx context.Context) (refusal, err error) {
 // warnIfCannotConnect warns if the node, which has just answered, takes no new connections. No
 // mutex may be held.
 func (m *member) warnIfCannotConnect() {
-	node, ok := m.node.(redisnode.Pooler)
-	if !ok || m.settings.Warn == nil {
+	if m.settings.Warn == nil {
 		return
 	}
-	if err := node.TakeConnectErr(); err != nil {
+	if err := m.node.TakeConnectErr(); err != nil {
 		m.settings.Warn(m.index, fmt.Sprintf("works only while its open connections last, because"+
 			" new connections fail (%v). Check the password in its address, maxclients, DNS and"+
 			" any TLS certificates", err))
-	}
-}
-
-// reportOverdue reports to the node that a request of b has expired.
-func (m *member) reportOverdue(b *sentBatch) {
-	if node, ok := m.node.(redisnode.Pooler); ok {
-		node.Overdue(b.sentAt)
 	}
 }
 
@@ -111,15 +103,7 @@ func (m *member) explainTimeout(err error) error {
 			err = connecting
 		}
 	}
-	return m.explain(err)
-}
-
-// explain adds to a failure what the node knows about it.
-func (m *member) explain(err error) error {
-	if node, ok := m.node.(redisnode.Explainer); ok {
-		return node.Explain(err)
-	}
-	return err
+	return m.node.Explain(err)
 }
 
 // isJoining reports whether the node is in Settings.Joining.

@@ -46,7 +46,7 @@ func (g *Group) Offset() (offset time.Duration, known bool) { return g.guards.Of
 // no background work, because a test may close the servers at any time.
 func (g *Group) OnlyTestServers() bool {
 	for _, m := range g.members {
-		if !redisnode.IsTestServer(m.node) {
+		if !m.node.IsTestServer() {
 			return false
 		}
 	}

@@ -262,7 +262,7 @@ func (s *sender) wake() {
 		m.workers.run(s.runFunc)
 	}
 	answerAll(expired.sent, Answer{Err: err})
-	answerAll(expired.unsent, Answer{Err: m.explain(errUnsent), unsent: true})
+	answerAll(expired.unsent, Answer{Err: m.node.Explain(errUnsent), unsent: true})
 	answerAll(dropped, Answer{Err: err, unsent: true})
 	if opened {
 		m.healthChanged(err)
@@ -298,7 +298,7 @@ func (s *sender) expire(now time.Time) (expired expiry, stuck *sentBatch) {
 			}
 		}
 		if len(expired.sent) > before {
-			s.m.reportOverdue(b)
+			s.m.node.Overdue(b.sentAt)
 		}
 		if b.direct != nil && !b.hasUnanswered() {
 			b.direct.Abort()

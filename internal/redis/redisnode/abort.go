@@ -7,8 +7,8 @@ import (
 )
 
 // An Abortable is a context whose call can be ended at once. go-redis does not interrupt a read
-// when a context ends, so Abort also interrupts the wire of the call. Only an Aborter supports
-// this, and only if it gets the Abortable itself and not a derived context.
+// when a context ends, so Abort also interrupts the wire of the call. Only a node that CanAbort
+// supports this, and only if it gets the Abortable itself and not a derived context.
 //
 // The deadline limits reads and writes, but starts no timer. The owner must call Abort by then.
 type Abortable struct {
@@ -64,10 +64,10 @@ func (a *Abortable) Err() error {
 	}
 }
 
-// Value implements context.Context. An Aborter's connections have no hooks that need values.
+// Value implements context.Context. A node that CanAbort has no hooks that need values.
 func (a *Abortable) Value(any) any { return nil }
 
-// CanAbort implements Aborter. The connections of a user's client cannot be interrupted.
+// CanAbort implements Node. The connections of a user's client cannot be interrupted.
 func (n *RedisNode) CanAbort() bool { return n.pool != nil }
 
 // run calls f on the connection. If f fails after an abort, the error is context.Canceled.

@@ -27,6 +27,7 @@ import (
 // other slots from the primary, within 25 s after it received a slot or while it has lost all its
 // Redis replicas.
 type ClusterNode struct {
+	Defaults
 	name   string
 	router *router
 	users  *redis.ClusterClient // nil unless WrapCluster created the node
@@ -211,14 +212,14 @@ func (n *ClusterNode) Connecting() error {
 	return nil
 }
 
-// Overdue implements Pooler.
+// Overdue implements Node.
 func (n *ClusterNode) Overdue(sentAt time.Time) {
 	if server := n.router.primary.Load(); server != nil {
 		server.Overdue(sentAt)
 	}
 }
 
-// TakeConnectErr implements Pooler.
+// TakeConnectErr implements Node.
 func (n *ClusterNode) TakeConnectErr() error {
 	if server := n.router.primary.Load(); server != nil {
 		return server.TakeConnectErr()

@@ -6,15 +6,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// A HookedRedialer is a Redialer whose client may have dial hooks.
-type HookedRedialer interface {
-	// MissesDialHooks reports whether Redial must connect without those hooks.
-	MissesDialHooks() bool
-}
-
-var _ HookedRedialer = (*RedisNode)(nil)
-
-// MissesDialHooks implements HookedRedialer. Only a user's client can have hooks.
+// MissesDialHooks implements Node. Only a user's client can have hooks.
 func (n *RedisNode) MissesDialHooks() bool {
 	_, hooked := dialerOf(n.client)
 	return n.pool == nil && !hooked

@@ -9,18 +9,9 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// A KeyProber is a Node whose client may have hooks that rename keys.
-type KeyProber interface {
-	// MissesScriptKeys reports whether the program's plain commands and our scripts reach different
-	// keys under this name. It passes commands through the hooks, but sends none to the server. So
-	// it needs no connection from a pool that the program may have used up. After an error, the
-	// answer is unknown.
-	MissesScriptKeys(ctx context.Context, key string) (bool, error)
-}
-
 var errProbeStopped = errors.New("a hook did not pass the command on")
 
-// MissesScriptKeys implements KeyProber.
+// MissesScriptKeys implements Node.
 func (n *RedisNode) MissesScriptKeys(ctx context.Context, key string) (bool, error) {
 	if !n.isUsers() {
 		return false, nil
@@ -29,7 +20,7 @@ func (n *RedisNode) MissesScriptKeys(ctx context.Context, key string) (bool, err
 	return err == nil && plain != script, err
 }
 
-// MissesScriptKeys implements KeyProber. Scripts pass the hooks of the client for one primary, and
+// MissesScriptKeys implements Node. Scripts pass the hooks of the client for one primary, and
 // bypass those of the ClusterClient itself.
 func (n *ClusterNode) MissesScriptKeys(ctx context.Context, key string) (bool, error) {
 	if n.users == nil {

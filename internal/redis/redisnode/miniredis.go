@@ -40,18 +40,13 @@ func (n *RedisNode) completeInfo(
 	return bare, nil
 }
 
-// IsTestServer reports whether the node's server belongs to an application's test. Describe finds
-// that out, and knows one such server: miniredis.
-//
-// A test flushes or restarts its server and expects the next call to work. It often closes the
-// server but not the client, and its keys do not expire by the clock. So such a node gets no
-// restart guard, circuit breaker, warnings or background requests.
-func IsTestServer(node Node) bool {
-	server, _ := node.(*RedisNode)
-	if cluster, ok := node.(*ClusterNode); ok {
-		server = cluster.router.primary.Load()
-	}
-	return server != nil && server.testServer.Load()
+// IsTestServer implements Node.
+func (n *RedisNode) IsTestServer() bool { return n.testServer.Load() }
+
+// IsTestServer implements Node.
+func (n *ClusterNode) IsTestServer() bool {
+	server := n.router.primary.Load()
+	return server != nil && server.IsTestServer()
 }
 
 // IsTestServerReply reports whether err is a test server's reply to INFO replication. It also knows

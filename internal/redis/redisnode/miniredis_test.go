@@ -37,8 +37,8 @@ func TestOnlyOtherServersWithoutTheDefaultSectionGetABareInfo(t *testing.T) {
 			defer client.Close()
 			node := Wrap(client, "node", time.Minute)
 			info, err := node.Describe(t.Context())
-			if want := reply == ""; IsTestServer(node) != want || gotBare.Load() == want {
-				t.Errorf("IsTestServer: %v, bare INFO: %v", IsTestServer(node), gotBare.Load())
+			if want := reply == ""; node.IsTestServer() != want || gotBare.Load() == want {
+				t.Errorf("IsTestServer: %v, bare INFO: %v", node.IsTestServer(), gotBare.Load())
 			}
 			if reply != "" && (err != nil || info.RunID != "abc") {
 				t.Errorf("got %+v, %v; want the reply to the bare INFO", info, err)

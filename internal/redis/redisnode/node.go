@@ -38,7 +38,60 @@ type Node interface {
 
 	// Close closes the connections that the node owns.
 	Close() error
+
+	// Only some nodes have a use for the methods below. The others embed Defaults.
+
+	// Overdue reports that a request has expired in a batch that was sent at sentAt. The request of
+	// a short lock expires long before its batch, and the next try needs a connection that works.
+	// It does not block.
+	Overdue(sentAt time.Time)
+
+	// TakeConnectErr returns why the open connections cannot be replaced, once for each such
+	// period, and otherwise nil. It does not block.
+	TakeConnectErr() error
+
+	// CanAbort reports whether Exec and Describe return as soon as their Abortable is aborted.
+	CanAbort() bool
+
+	// Explain adds the server's address or a likely cause to a failure, unless err has it already.
+	Explain(err error) error
+
+	// MissesScriptKeys reports whether hooks make the program's plain commands and our scripts reach
+	// different keys under this name. It passes commands through the hooks, but sends none to the
+	// server. So it needs no connection from a pool that the program may have used up. After an
+	// error, the answer is unknown.
+	MissesScriptKeys(ctx context.Context, key string) (bool, error)
+
+	// MissesDialHooks reports whether a Redialer must connect without the dial hooks of its client.
+	MissesDialHooks() bool
+
+	// CountServers returns how many of the servers that the sentinels list count, with the primary;
+	// see CountListed. It fails with ErrOwnFailoverClient, ErrListDenied or the context's error.
+	// Call it only if the node has no plain address.
+	CountServers(ctx context.Context) (int, error)
+
+	// IsTestServer reports whether the node's server belongs to an application's test. Describe finds
+	// that out, and knows one such server: miniredis.
+	//
+	// A test flushes or restarts its server and expects the next call to work. It often closes the
+	// server but not the client, and its keys do not expire by the clock. So such a node gets no
+	// restart guard, circuit breaker, warnings or background requests.
+	IsTestServer() bool
 }
+
+// Defaults has the methods of a Node without a pool, hooks or sentinels of its own.
+type Defaults struct{}
+
+func (Defaults) Overdue(time.Time)       {}
+func (Defaults) TakeConnectErr() error   { return nil }
+func (Defaults) CanAbort() bool          { return false }
+func (Defaults) Explain(err error) error { return err }
+func (Defaults) MissesDialHooks() bool   { return false }
+func (Defaults) IsTestServer() bool      { return false }
+
+func (Defaults) MissesScriptKeys(context.Context, string) (bool, error) { return false, nil }
+
+func (Defaults) CountServers(context.Context) (int, error) { return 0, ErrOwnFailoverClient }
 
 // A Connector is a Node that is reached over connections. The in-memory nodes of tests are not,
 // except in simulations.
@@ -47,43 +100,11 @@ type Connector interface {
 	Connecting() error
 }
 
-// A Pooler is a Node that may keep its own connections. Its methods do not block.
-type Pooler interface {
-	// Overdue reports that a request has expired in a batch that was sent at sentAt. The request of
-	// a short lock expires long before its batch, and the next try needs a connection that works.
-	Overdue(sentAt time.Time)
-
-	// TakeConnectErr returns why the open connections cannot be replaced, once for each such
-	// period, and otherwise nil.
-	TakeConnectErr() error
-}
-
-// An Aborter is a Node that may be able to end a call at once.
-type Aborter interface {
-	// CanAbort reports whether Exec and Describe return as soon as their Abortable is aborted.
-	CanAbort() bool
-}
-
-// An Explainer is a Node that can say more about its failures.
-type Explainer interface {
-	// Explain adds the server's address or a likely cause to a failure, unless err has it already.
-	Explain(err error) error
-}
-
 // A RoundTripTimer is a Node that measures how long its server takes to answer.
 type RoundTripTimer interface {
 	// RoundTrip returns that time, or 0 before the first answer.
 	RoundTrip() time.Duration
 }
-
-// The compiler cannot otherwise tell that a node has lost an optional ability.
-var (
-	_, _ Connector      = (*RedisNode)(nil), (*ClusterNode)(nil)
-	_, _ RoundTripTimer = (*RedisNode)(nil), (*ClusterNode)(nil)
-	_, _ Pooler         = (*RedisNode)(nil), (*ClusterNode)(nil)
-	_    Aborter        = (*RedisNode)(nil)
-	_    Explainer      = (*ClusterNode)(nil)
-)
 
 // A Batch is a group of calls that are sent to a node together.
 type Batch struct {

@@ -27,7 +27,12 @@ type Redialer interface {
 	Leave(ctx context.Context, identity string)
 }
 
-var _, _ Redialer = (*RedisNode)(nil), (*ClusterNode)(nil)
+// The compiler cannot otherwise tell that a node has lost an optional ability.
+var _, _ interface {
+	Connector
+	Redialer
+	RoundTripTimer
+} = (*RedisNode)(nil), (*ClusterNode)(nil)
 
 // HasPlainAddress reports whether the node's client does not use Sentinel.
 func (n *RedisNode) HasPlainAddress() bool { return n.addr() != SentinelAddr }

@@ -159,14 +159,14 @@ func (n *RedisNode) noticeSilence() {
 	}
 }
 
-// Overdue implements Pooler.
+// Overdue implements Node.
 func (n *RedisNode) Overdue(sentAt time.Time) {
 	if n.pool != nil {
 		n.pool.overdue(sentAt)
 	}
 }
 
-// TakeConnectErr implements Pooler.
+// TakeConnectErr implements Node.
 func (n *RedisNode) TakeConnectErr() error {
 	if n.pool == nil {
 		return nil

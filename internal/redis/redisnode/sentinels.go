@@ -21,14 +21,7 @@ var (
 	ErrListDenied        = errors.New("the sentinels deny SENTINEL MASTER")
 )
 
-// A ServerCounter is a Node whose primary may be named by sentinels.
-type ServerCounter interface {
-	// CountServers returns how many of the servers that the sentinels list count, with the primary;
-	// see CountListed. It fails with ErrOwnFailoverClient, ErrListDenied or the context's error.
-	CountServers(ctx context.Context) (int, error)
-}
-
-// CountServers implements ServerCounter. Call it only if the node has no plain address.
+// CountServers implements Node.
 func (n *RedisNode) CountServers(ctx context.Context) (int, error) {
 	if n.group == nil {
 		return 0, ErrOwnFailoverClient

@@ -11,6 +11,8 @@ import (
 // A Node is an in-memory Redis node. It can be used as a redisnode.Node directly or through Links. Its
 // methods may be called concurrently.
 type Node struct {
+	redisnode.Defaults
+
 	name   string
 	faults *Faults
 	self   *Link

@@ -11,6 +11,8 @@ import (
 
 // A Pool is a client whose connections can lead to different servers, as after a failover.
 type Pool struct {
+	redisnode.Defaults
+
 	name  string
 	route atomic.Pointer[func() *Node]
 }

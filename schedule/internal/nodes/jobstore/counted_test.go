@@ -187,6 +187,8 @@ func (n *doubtedNode) Exec(ctx context.Context, batch *redisnode.Batch) error {
 // An address is a node whose server can be swapped. It reports a new connection only when fresh is
 // set.
 type address struct {
+	redisnode.Defaults
+
 	name string
 
 	mu    sync.Mutex // guards below
