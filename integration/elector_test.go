@@ -7,6 +7,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redis/goredis"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/sealed/wiring"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
@@ -34,7 +35,7 @@ func (f *fixture) newCandidate(ahead time.Duration, opts ...schedule.ElectorOpti
 	f.Helper()
 	var nodes []redisnode.Node
 	for _, addr := range f.Addrs() {
-		node, err := redisnode.Dial(addr, redlock.DefaultTTL/4)
+		node, err := goredis.Dial(addr, redlock.DefaultTTL/4)
 		f.must(err)
 		nodes = append(nodes, node)
 	}

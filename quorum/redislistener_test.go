@@ -16,6 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
+	"github.com/quorumlock/quorumlock/internal/redis/goredis"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -84,7 +85,7 @@ func withSubscription(
 		defer client.Close()
 		var mu sync.Mutex
 		var kinds []redisnode.EventKind
-		l := redisnode.WrapWithTimeouts(client, "a:1", timeout, connect).Listen(func(h redisnode.Event) {
+		l := goredis.WrapWithTimeouts(client, "a:1", timeout, connect).Listen(func(h redisnode.Event) {
 			mu.Lock()
 			defer mu.Unlock()
 			kinds = append(kinds, h.Kind)

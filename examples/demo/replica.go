@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/goredis"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/status"
@@ -40,7 +40,7 @@ var ttlNote = []string{
 
 // replicaMain is the main function of a replica process.
 func replicaMain(args []string) int {
-	redisnode.Mute() // go-redis would log every failed connection to a stopped node
+	goredis.Mute() // go-redis would log every failed connection to a stopped node
 	flags := flag.NewFlagSet(replicaMode, flag.ContinueOnError)
 	name := flags.String("name", "", "")
 	addrs := flags.String("addrs", "", "")

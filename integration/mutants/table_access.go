@@ -141,19 +141,19 @@ var accessMutants = []Mutant{
 	{
 		Name:    "access: the check of a TLSConfig is replaced",
 		Rule:    "the user's VerifyConnection applies to each server",
-		File:    "internal/redis/redisnode/tls.go",
+		File:    "internal/redis/goredis/tls.go",
 		Old:     "case config.VerifyConnection != nil, ",
 		New:     "case ",
-		Package: "./internal/redis/redisnode",
+		Package: "./internal/redis/goredis",
 		Run:     "^TestTheUsersSettingsApplyToAnAnnouncedServer$",
 	},
 	{
 		Name:    "access: the name of a TLSConfig is replaced",
 		Rule:    "each server needs a certificate for the user's ServerName",
-		File:    "internal/redis/redisnode/tls.go",
+		File:    "internal/redis/goredis/tls.go",
 		Old:     "case config.ServerName != \"\":",
 		New:     "case false:",
-		Package: "./internal/redis/redisnode",
+		Package: "./internal/redis/goredis",
 		Run:     "^TestTheUsersSettingsApplyToAnAnnouncedServer$",
 	},
 }

@@ -5,52 +5,52 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: INFO and scripts stay at the first member",
 		Rule:    "a batch and its INFO go to the primary of the slot",
-		File:    "internal/redis/redisnode/cluster.go",
+		File:    "internal/redis/goredis/cluster.go",
 		Old:     "\treturn n.execAt(ctx, next, batch)\n",
 		New:     "\treturn n.execAt(ctx, server, batch)\n",
-		Package: "./internal/redis/redisnode",
+		Package: "./internal/redis/goredis",
 		Run:     "^TestClusterFirstCallReachesThePrimary$",
 	},
 	{
 		Name:    "cluster: CLUSTERDOWN keeps the route",
 		Rule:    "the route is read again after CLUSTERDOWN",
-		File:    "internal/redis/redisnode/cluster.go",
+		File:    "internal/redis/goredis/cluster.go",
 		Old:     "case \"CLUSTERDOWN\":",
 		New:     "case \"NEVER\":",
-		Package: "./internal/redis/redisnode",
+		Package: "./internal/redis/goredis",
 		Run:     "^TestClusterLeavesAFormerPrimary$",
 	},
 	{
 		Name:    "cluster: a failure keeps the route",
 		Rule:    "the route is read again after a failure",
-		File:    "internal/redis/redisnode/cluster.go",
+		File:    "internal/redis/goredis/cluster.go",
 		Old:     "\tn.router.recheck(askOthersFirst)\n",
 		New:     "",
-		Package: "./internal/redis/redisnode",
+		Package: "./internal/redis/goredis",
 		Run:     "^TestClusterLeavesAFormerPrimary$",
 	},
 	{
 		Name:    "cluster: a replica keeps the route",
 		Rule:    "the route is read again after role:slave",
-		File:    "internal/redis/redisnode/cluster.go",
+		File:    "internal/redis/goredis/cluster.go",
 		Old:     "replicaRole) {",
 		New:     "\"role:never\") {",
-		Package: "./internal/redis/redisnode",
+		Package: "./internal/redis/goredis",
 		Run:     "^TestClusterLeavesAFormerPrimary$",
 	},
 	{
 		Name:    "cluster: any server may name the primary",
 		Rule:    "only the seed may lead to another cluster",
-		File:    "internal/redis/redisnode/directory.go",
+		File:    "internal/redis/goredis/directory.go",
 		Old:     "addr != d.dialer.options.Addr && !d.known",
 		New:     "false && !d.known",
-		Package: "./internal/redis/redisnode",
+		Package: "./internal/redis/goredis",
 		Run:     "^TestClusterLookupIgnoresAnotherCluster$",
 	},
 	{
 		Name: "cluster: ASK is followed",
 		Rule: "a script runs on the source of a migration, or nowhere",
-		File: "internal/redis/redisnode/cluster.go",
+		File: "internal/redis/goredis/cluster.go",
 		Old:  "\t\tcase \"MOVED\":\n",
 		New: "\t\tcase \"ASK\":\n" +
 			"\t\t\taddr := strings.Fields(batch.Calls[i].Err.Error())[2]\n" +
@@ -58,7 +58,7 @@ var clusterMutants = []Mutant{
 			"\t\t\tWrap(target, \"\", time.Minute).Exec(context.Background(), batch)\n" +
 			"\t\t\treturn\n" +
 			"\t\tcase \"MOVED\":\n",
-		Package: "./internal/redis/redisnode",
+		Package: "./internal/redis/goredis",
 		Run:     "^TestClusterNeverFollowsASK$",
 	},
 	{
@@ -82,10 +82,10 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: OnlyAt is ignored",
 		Rule:    "a batch for one server is sent to no other",
-		File:    "internal/redis/redisnode/cluster.go",
+		File:    "internal/redis/goredis/cluster.go",
 		Old:     "if batch.OnlyAt == \"\" ||",
 		New:     "if true ||",
-		Package: "./internal/redis/redisnode",
+		Package: "./internal/redis/goredis",
 		Run:     "^TestClusterSendsAPinnedBatchNowhereElse$",
 	},
 	{
@@ -163,10 +163,10 @@ var clusterMutants = []Mutant{
 	{
 		Name:    "cluster: a lookup may panic",
 		Rule:    "a panic in go-redis during a lookup costs only a vote",
-		File:    "internal/redis/redisnode/directory.go",
+		File:    "internal/redis/goredis/directory.go",
 		Old:     "err := d.client.ForEachMaster(ctx, nothing)",
 		New:     "d.client.ReloadState(ctx)\n\t\terr := nothing(ctx, nil)",
-		Package: "./internal/redis/redisnode",
+		Package: "./internal/redis/goredis",
 		Run:     "^TestClusterClientPanicCostsAVote$",
 	},
 }

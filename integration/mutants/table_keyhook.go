@@ -5,7 +5,7 @@ var keyHookMutants = []Mutant{
 	{
 		Name:    "key hook: the probe shows nothing",
 		Rule:    "a node does not vote if plain commands and scripts reach different keys",
-		File:    "internal/redis/redisnode/keyprobe.go",
+		File:    "internal/redis/goredis/keyprobe.go",
 		Old:     "return err == nil && plain != script, err",
 		New:     "return plain == script+\"!\", err",
 		Package: "./redlock",
@@ -23,7 +23,7 @@ var keyHookMutants = []Mutant{
 	{
 		Name:    "key hook: a ClusterClient's own hooks are not probed",
 		Rule:    "scripts bypass those hooks",
-		File:    "internal/redis/redisnode/keyprobe.go",
+		File:    "internal/redis/goredis/keyprobe.go",
 		Old:     "return plain != key && plain != script, nil",
 		New:     "return false, nil",
 		Package: "./redlock",

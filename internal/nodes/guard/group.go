@@ -39,9 +39,9 @@ func NewGroup(
 	nodes []redisnode.Node, settings Settings, commands *command.Builder, stopped <-chan struct{},
 	sampleClock func(node int),
 ) *Group {
-	g := &Group{servers: serverOwners{nodes: nodes}, env: &env{settings: settings,
-		limits: settings.Limits, commands: commands, nodeKey: commands.Keys.Node(),
-		stopped: stopped}}
+	g := &Group{servers: serverOwners{nodes: nodes, sameAddr: settings.SameAddr},
+		env: &env{settings: settings, limits: settings.Limits, commands: commands,
+			nodeKey: commands.Keys.Node(), stopped: stopped}}
 	for i, node := range nodes {
 		g.guards = append(g.guards, newGuard(g, node, i))
 	}

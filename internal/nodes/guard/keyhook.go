@@ -49,7 +49,7 @@ func (g *Guard) probeKeyHook(ctx context.Context) (refusal, err error) {
 // checkKeyHook voids the votes of a batch in which a hook has renamed the key of a plain command.
 // The probe misses a hook that is added later, or that takes its prefix from a call's context.
 func (g *Guard) checkKeyHook(batch *redisnode.Batch) {
-	if refusal := g.noteKeyHook(redisnode.HookMissedKeys(batch)); refusal != nil {
+	if refusal := g.noteKeyHook(batch.HookMissedKeys); refusal != nil {
 		voidVotes(batch, refusal)
 	}
 }

@@ -276,7 +276,7 @@ func (g *Guard) heldKeyRefusal(ctx context.Context, batch *redisnode.Batch) (ref
 	if refusal, err := g.checkOwnServer(ctx, batch, state.Identity); refusal != nil || err != nil {
 		return refusal, err
 	}
-	if g.hasOtherNodes() && redisnode.SpansDatasets(batch) {
+	if g.hasOtherNodes() && batch.SpansDatasets {
 		noteServer(batch, redisinfo.UnknownServer) // it may have restarted during the batch
 	}
 	if g.settings.TrustReplicas {

@@ -82,7 +82,7 @@ func (g *Guard) Report(refusal error) NodeReport {
 }
 
 // lastServer returns the address of the server that has the node's dataset. Only a
-// redisnode.ClusterNode reports that address, and does so even if its server turns out not to be in
+// goredis.ClusterNode reports that address, and does so even if its server turns out not to be in
 // a Redis Cluster. For any other node, the result is "". Called with g.mu held.
 //
 // The address from the last admission is preferred. When the dataset moves to another member, an

@@ -11,7 +11,6 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
-	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -217,7 +216,8 @@ func (s *serverInfo) describe(ctx context.Context) (details redisinfo.ServerInfo
 // serverOwners ensures that each Redis server has only one vote. If several addresses lead to one
 // server, the node that was checked first owns the server until that node fails.
 type serverOwners struct {
-	nodes []redisnode.Node
+	sameAddr func(a, b string) bool // may be nil
+	nodes    []redisnode.Node
 
 	mu     sync.Mutex     // guards owners
 	owners map[string]int // from a server's run ID to the index of its node
@@ -280,7 +280,7 @@ func (s *serverOwners) release(node int) {
 // nodeAt returns the name of the node with this address, or "".
 func (s *serverOwners) nodeAt(addr string) string {
 	for _, node := range s.nodes {
-		if addr != "" && redisaddr.Same(node.Name(), addr) {
+		if addr != "" && s.sameAddr != nil && s.sameAddr(node.Name(), addr) {
 			return node.Name()
 		}
 	}

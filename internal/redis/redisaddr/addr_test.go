@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redis/goredis"
 	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
@@ -39,7 +39,7 @@ func TestAddrNames(t *testing.T) {
 		if err := redisaddr.Check(addr); err != nil && !strings.Contains(addr, "password=") {
 			t.Errorf("Check(%q): %v", addr, err)
 		}
-		node, err := redisnode.Dial(addr, time.Second)
+		node, err := goredis.Dial(addr, time.Second)
 		if err != nil {
 			if !strings.Contains(addr, "password=") {
 				t.Errorf("Dial(%q): %v", addr, err)
@@ -76,7 +76,7 @@ func TestAddrErrorsHidePasswords(t *testing.T) {
 		if strings.Contains(err.Error(), "secret") {
 			t.Errorf("Check(%q) shows the password: %v", addr, err)
 		}
-		if _, dialErr := redisnode.Dial(addr, time.Second); dialErr == nil {
+		if _, dialErr := goredis.Dial(addr, time.Second); dialErr == nil {
 			t.Errorf("Dial(%q) accepted an address that Check rejects", addr)
 		}
 	}
@@ -308,7 +308,7 @@ func TestSurprisingAddrsAreAcceptedWithWarnings(t *testing.T) {
 func TestURLOptionsAreAppliedOrReportedAsIgnored(t *testing.T) {
 	t.Parallel()
 	const applied = "redis://127.0.0.1:1?client_name=x&conn_max_idle_time=77s&conn_max_lifetime=77s&db=7&protocol=3"
-	node, err := redisnode.Dial(applied, time.Second)
+	node, err := goredis.Dial(applied, time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -335,7 +335,7 @@ func TestURLOptionsAreAppliedOrReportedAsIgnored(t *testing.T) {
 
 func TestThePoolSizesOfAnAddressOpenNoConnections(t *testing.T) {
 	t.Parallel()
-	node, err := redisnode.Dial("redis://127.0.0.1:1?min_idle_conns=7&pipeline_min_idle_conns=7"+
+	node, err := goredis.Dial("redis://127.0.0.1:1?min_idle_conns=7&pipeline_min_idle_conns=7"+
 		"&max_active_conns=1", time.Second)
 	if err != nil {
 		t.Fatal(err)

@@ -17,7 +17,13 @@ type Abortable struct {
 
 	mu      sync.Mutex // guards the fields below
 	aborted bool
-	wire    *wire // of the call in progress, or nil
+	wire    Wire // of the call in progress, or nil
+}
+
+// A Wire is the socket of a call.
+type Wire interface {
+	// Interrupt ends the wait for a reply. It does not block.
+	Interrupt()
 }
 
 // NewAbortable returns a context for calls that run one after another.
@@ -36,12 +42,12 @@ func (a *Abortable) Abort() {
 	a.aborted = true
 	close(a.done)
 	if a.wire != nil {
-		a.wire.interrupt()
+		a.wire.Interrupt()
 	}
 }
 
-// use sets the wire that Abort interrupts. It returns false if Abort has been called.
-func (a *Abortable) use(w *wire) bool {
+// Use sets the wire that Abort interrupts. It returns false if Abort has been called.
+func (a *Abortable) Use(w Wire) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.wire = w
@@ -66,30 +72,3 @@ func (a *Abortable) Err() error {
 
 // Value implements context.Context. A node that CanAbort has no hooks that need values.
 func (a *Abortable) Value(any) any { return nil }
-
-// CanAbort implements Node. The connections of a user's client cannot be interrupted.
-func (n *RedisNode) CanAbort() bool { return n.pool != nil }
-
-// run calls f on the connection. If f fails after an abort, the error is context.Canceled.
-func (c *connection) run(ctx context.Context, f func(context.Context, *connection) error) error {
-	a, ok := ctx.(*Abortable)
-	if !ok {
-		return f(withoutValues{ctx}, c)
-	}
-	err := context.Canceled
-	if a.use(c.wire) {
-		err = f(ctx, c)
-	}
-	aborted := !a.use(nil)
-	if aborted && err != nil {
-		return context.Canceled
-	}
-	return err
-}
-
-// withoutValues hides a caller's values from go-redis, which looks for its own among them. A
-// request to a slow node can outlast its call, and servers such as gin have reused the context by
-// then. Only the hooks of a user's client need the values.
-type withoutValues struct{ context.Context }
-
-func (withoutValues) Value(any) any { return nil }

@@ -1,21 +1,6 @@
 // Package redisnode answers one question: how does a batch of commands reach one Redis server?
 //
-// The package only does I/O, through go-redis. Package quorum decides when to send, how long to
-// wait and whether a reply counts as a vote. [Node] is the interface between the two. [RedisNode]
-// implements it for a real server, and tests have an in-memory implementation.
-//
-// A batch is sent as one pipeline, and similar commands for different locks are combined into one
-// script call. A node made by [Dial] has its own connection pool, which connects in the background,
-// and it limits the size of replies. A separate connection carries the subscription that reports
-// lock releases and server restarts.
-//
-// A whole Redis Cluster is one node. [ClusterNode] finds the primary that has the client's keys,
-// and passes everything to a RedisNode for that server.
-//
-// So is a Sentinel group. For its address, Dial makes a go-redis failover client instead of a pool.
-//
-// Besides scripts, a client sends PING, INFO, HGET, SUBSCRIBE, UNSUBSCRIBE, and CONFIG GET for
-// min-replicas-* and *append*. To a cluster it also sends CLUSTER SLOTS and CLUSTER NODES.
-//
-// The package may import go-redis, script, clock and safetext.
+// A [Node] only does I/O. Package quorum decides when to send, how long to wait and whether a reply
+// counts as a vote. This package has what passes between the two, and does not import go-redis.
+// Package goredis implements Node for real servers, and tests have an in-memory implementation.
 package redisnode

@@ -8,19 +8,36 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
-// IsErrorReply reports whether err is an error reply from the node. If so, the connection works.
-func IsErrorReply(err error) bool {
-	_, ok := errors.AsType[redis.Error](err)
-	return ok
+// Why a node cannot count the servers of its Sentinel group.
+var (
+	ErrOwnFailoverClient = errors.New("a user's client does not show what its sentinels list")
+	ErrListDenied        = errors.New("the sentinels deny SENTINEL MASTER")
+)
+
+// ErrClosedClient is the error of a closed go-redis client. Package goredis sets it at the start of
+// the program, so that the packages above this one can recognize it without importing go-redis.
+var ErrClosedClient = errors.New("no client can be closed without package goredis")
+
+// These mark an error to which Node.Explain has added its advice, or the address that a cluster
+// has announced, so that it adds neither twice.
+var (
+	ErrAdvised   = errors.New("failed with advice")
+	ErrAnnounced = errors.New("failed at an announced address")
+)
+
+// An errorReply is what go-redis calls redis.Error.
+type errorReply interface {
+	error
+	RedisError()
 }
 
-func isNoScript(err error) bool {
-	return err != nil && strings.HasPrefix(err.Error(), "NOSCRIPT")
+// IsErrorReply reports whether err is an error reply from the node. If so, the connection works.
+func IsErrorReply(err error) bool {
+	_, ok := errors.AsType[errorReply](err)
+	return ok
 }
 
 // ErrorCode returns the code of an error reply, such as OOM. Redis up to 6.2 and KeyDB put the code
@@ -52,8 +69,8 @@ var scriptDenials = []string{
 	"ACL failure in script",               // Redis since 7.2, and Valkey
 }
 
-// replyCode returns the code of err if it is an error reply, and otherwise "".
-func replyCode(err error) string {
+// ReplyCode returns the code of err if it is an error reply, and otherwise "".
+func ReplyCode(err error) string {
 	if err == nil || !IsErrorReply(err) {
 		return ""
 	}
@@ -61,14 +78,14 @@ func replyCode(err error) string {
 }
 
 // HasCode reports whether err is an error reply with one of the codes.
-func HasCode(err error, codes ...string) bool { return slices.Contains(codes, replyCode(err)) }
+func HasCode(err error, codes ...string) bool { return slices.Contains(codes, ReplyCode(err)) }
 
 // IsUnsupported reports whether a node's error can mean that a command, or a section of INFO, is
 // unknown or not allowed there. Temporary failures have the code ERR too; see DeniesInfo.
 func IsUnsupported(err error) bool {
 	text := err.Error()
 	return strings.HasPrefix(text, "NOPERM") || strings.HasPrefix(text, "ERR") ||
-		strings.HasSuffix(text, unknownSection)
+		strings.HasSuffix(text, UnknownSection)
 }
 
 // denialText matches the words with which servers and proxies refuse a command that they lack.
@@ -90,10 +107,19 @@ func DeniesInfo(reply error) bool {
 	return IsUnsupported(reply) && isDenial && isAboutInfo
 }
 
+// UnknownSection ends the reply of miniredis to a section of INFO. The reply has no error code.
+const UnknownSection = "is not supported"
+
+// IsTestServerReply reports whether err is a test server's reply to INFO replication. It also knows
+// an embedded server, which answers Describe like Redis in order to get health checks.
+func IsTestServerReply(err error) bool {
+	return err.Error() == "section (replication) "+UnknownSection
+}
+
 // IsMigrating reports whether err says that the keys of a call are being moved to another member of
 // a Redis Cluster.
 func IsMigrating(err error) bool {
-	code := replyCode(err)
+	code := ReplyCode(err)
 	return code == "ASK" || code == "TRYAGAIN"
 }
 
@@ -120,24 +146,31 @@ func AsTimeout(err error) error {
 		return fault.ErrTimeout // even the text would be mistaken for the caller's deadline
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled),
 		errors.As(err, &timeout) && timeout.Timeout():
-		return fmt.Errorf("%w (%w)", fault.ErrTimeout, opaqueError{err})
+		return fmt.Errorf("%w (%w)", fault.ErrTimeout, OpaqueError{err})
 	}
 	return err
 }
 
-// An opaqueError has the text of a cause that callers must not find with errors.Is or errors.As,
+// An OpaqueError has the text of a cause that callers must not find with errors.Is or errors.As,
 // such as a context's error or an error reply. It only shows what cannot mislead them.
-type opaqueError struct{ cause error }
+type OpaqueError struct{ Cause error }
 
-func (e opaqueError) Error() string { return e.cause.Error() }
+func (e OpaqueError) Error() string { return e.Cause.Error() }
 
-func (e opaqueError) Is(target error) bool {
-	shown := []error{redis.ErrClosed, errAnnounced, errAdvised, fault.ErrSentinelLogin, fault.ErrPrimaryLogin}
-	return slices.Contains(shown, target) && errors.Is(e.cause, target)
+func (e OpaqueError) Is(target error) bool {
+	shown := []error{ErrClosedClient, ErrAnnounced, ErrAdvised, fault.ErrSentinelLogin, fault.ErrPrimaryLogin}
+	return slices.Contains(shown, target) && errors.Is(e.Cause, target)
 }
 
 // HiddenCause returns the cause that err keeps from errors.Is and errors.As, or nil.
 func HiddenCause(err error) error {
-	hidden, _ := errors.AsType[opaqueError](err)
-	return hidden.cause
+	hidden, _ := errors.AsType[OpaqueError](err)
+	return hidden.Cause
+}
+
+// RecoverAsError turns a panic in a user's client into an error. It must be deferred.
+func RecoverAsError(err *error) {
+	if p := recover(); p != nil {
+		*err = fmt.Errorf("the node's client panicked: %v", p)
+	}
 }

@@ -13,8 +13,8 @@ import (
 // does I/O: the engine decides when to send, how long to wait and whether a reply counts. Its
 // methods are safe for concurrent use.
 //
-// RedisNode and ClusterNode use go-redis. An in-memory implementation is for tests in virtual time,
-// and can drop, delay or duplicate messages and lose its data.
+// Package goredis has the real nodes. An in-memory implementation is for tests in virtual time, and
+// can drop, delay or duplicate messages and lose its data.
 type Node interface {
 	// Name returns the configured address, without the password.
 	Name() string
@@ -93,19 +93,6 @@ func (Defaults) MissesScriptKeys(context.Context, string) (bool, error) { return
 
 func (Defaults) CountServers(context.Context) (int, error) { return 0, ErrOwnFailoverClient }
 
-// A Connector is a Node that is reached over connections. The in-memory nodes of tests are not,
-// except in simulations.
-type Connector interface {
-	// Connecting returns an error while the node waits for its first connection, and nil otherwise.
-	Connecting() error
-}
-
-// A RoundTripTimer is a Node that measures how long its server takes to answer.
-type RoundTripTimer interface {
-	// RoundTrip returns that time, or 0 before the first answer.
-	RoundTrip() time.Duration
-}
-
 // A Batch is a group of calls that are sent to a node together.
 type Batch struct {
 	Calls []Call
@@ -147,8 +134,13 @@ type Batch struct {
 	Sent    clock.Reading
 	Stepped bool
 
-	spansDatasets  bool // see SpansDatasets
-	hookMissedKeys bool // see HookMissedKeys
+	// SpansDatasets means that the batch has kept an INFO although a later pipeline did not show
+	// that dataset. Its server may then have restarted before the later replies.
+	SpansDatasets bool
+
+	// HookMissedKeys means that a hook of the user's client has renamed a key in a plain command of
+	// the batch, but not in its scripts. Only a batch with a Record has such a command.
+	HookMissedKeys bool
 }
 
 // A Call is one command of a batch, with the node's reply.

@@ -2,10 +2,10 @@ package redisnode
 
 import (
 	"errors"
+	"io"
 	"net"
 	"strings"
-
-	"github.com/redis/go-redis/v9"
+	"syscall"
 
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
@@ -26,7 +26,7 @@ func refusesConnection(err error) bool {
 
 // IsHangUp reports whether the server, or a proxy, has closed a connection without a reason.
 func IsHangUp(err error) bool {
-	return closedByPeer(err) || errors.Is(err, fault.ErrHungUp) || errors.Is(err, errIdleClosed)
+	return ClosedByPeer(err) || errors.Is(err, fault.ErrHungUp) || errors.Is(err, ErrIdleClosed)
 }
 
 // IsTLSAlert reports whether the server has sent an alert. crypto/tls exports no type for that.
@@ -46,8 +46,8 @@ func IsSentinelFailure(err error) bool {
 func SentinelErrors(err error) []error {
 	var causes []error
 	switch err := err.(type) {
-	case opaqueError:
-		causes = []error{err.cause}
+	case OpaqueError:
+		causes = []error{err.Cause}
 	case interface{ Unwrap() error }:
 		causes = []error{err.Unwrap()}
 	case interface{ Unwrap() []error }:
@@ -65,22 +65,30 @@ func SentinelErrors(err error) []error {
 }
 
 // IsUnknownGroup reports whether the error of a sentinel says that it lacks the master_name.
-func IsUnknownGroup(err error) bool { return ReplyText(err) == redis.Nil.Error() }
+func IsUnknownGroup(err error) bool { return ReplyText(err) == "redis: nil" }
 
 // IsClientClosed reports whether the program has closed its redlock client or its go-redis client.
 func IsClientClosed(err error) bool {
-	return errors.Is(err, fault.ErrClientClosed) || errors.Is(err, redis.ErrClosed)
+	return errors.Is(err, fault.ErrClientClosed) || errors.Is(err, ErrClosedClient)
 }
 
 // ReplyText returns the error reply in err without the context that was added to it, or "".
 func ReplyText(err error) string {
-	if reply, ok := errors.AsType[redis.Error](err); ok {
+	if reply, ok := errors.AsType[errorReply](err); ok {
 		return reply.Error()
 	}
-	if hidden, ok := errors.AsType[opaqueError](err); ok {
-		return ReplyText(hidden.cause)
+	if hidden, ok := errors.AsType[OpaqueError](err); ok {
+		return ReplyText(hidden.Cause)
 	}
 	return ""
 }
 
 func isUnsafe(err error) bool { return errors.As(err, new(*fault.UnsafeError)) }
+
+// ClosedByPeer reports whether err means that the other side closed the connection.
+func ClosedByPeer(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+// ErrIdleClosed reports that a connection was closed while it was idle. Nothing was sent.
+var ErrIdleClosed = errors.New("connection closed")

@@ -8,7 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/internal/redis/goredis"
 )
 
 // redisData accesses a node's data over the Redis protocol.
@@ -21,7 +21,7 @@ type redisData struct {
 // has its own connections.
 func overRedis(t *testing.T, addr string) (Subject, *redis.Client) {
 	t.Helper()
-	node, err := redisnode.Dial(addr, timeout)
+	node, err := goredis.Dial(addr, timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
