@@ -171,7 +171,7 @@ func TestAnEvictionLetsNoLaterListGrantLocks(t *testing.T) {
 		time.Sleep(35 * time.Second)
 		f.evict()
 		_, err = f.pod("later", "ABC").TryLock(f.Context(), "k")
-		if !errors.Is(err, fault.ErrOtherList) {
+		if !errors.Is(err, fault.OtherList) {
 			f.Errorf("got %v for a held lock, want the refusal of the later list", err)
 		}
 	})

@@ -14,7 +14,6 @@ import (
 	"unicode"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
@@ -91,7 +90,7 @@ func (f *fixture) wantGrant(u *listUser) {
 
 func (f *fixture) wantRefusal(u *listUser) {
 	f.Helper()
-	if err := f.tryFree(u); !errors.Is(err, fault.ErrOtherList) {
+	if err := f.tryFree(u); !errors.Is(err, fault.OtherList) {
 		f.Fatalf("%s: got %v, want the refusal of its list", u.name, err)
 	}
 }
@@ -113,7 +112,7 @@ func TestOnlyTheEarlierOfTwoUnsafeListsGrantsLocks(t *testing.T) {
 			err := f.tryFree(later)
 			f.wantErr(err, redlock.ErrNoQuorum)
 			synctest.Wait()
-			want := []string{diagnosis.OtherList.Cause, diagnosis.OtherList.Remedy, "fleet"}
+			want := []string{string(fault.OtherList), fault.OtherList.Remedy(), "fleet"}
 			for _, r := range lists[0] + lists[1] {
 				want = append(want, listAddr("redis", r))
 			}
@@ -243,7 +242,7 @@ func TestALaterListResumesNoHandle(t *testing.T) {
 		delayReplies(10*time.Millisecond, f.nodes...) // or the first check may end before Resume
 		later := f.pod("later", "ABD")
 		for range 2 { // during its first check, and after it
-			if _, err := later.Resume(f.Context(), handle); !errors.Is(err, fault.ErrOtherList) {
+			if _, err := later.Resume(f.Context(), handle); !errors.Is(err, fault.OtherList) {
 				f.Fatalf("got %v, want the refusal of the list", err)
 			}
 		}

@@ -59,7 +59,7 @@ func TestAnElectorWithALaterListOfNodesDoesNotLead(t *testing.T) {
 
 		n[0].Faults().Down(false)
 		for start := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-			if errors.Is(laterClient.Nodes(t.Context())[0].Err, fault.ErrOtherList) {
+			if errors.Is(laterClient.Nodes(t.Context())[0].Err, fault.OtherList) {
 				break
 			} else if time.Since(start) > 15*time.Second {
 				t.Fatal("the later list is not refused")

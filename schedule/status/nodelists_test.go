@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/sealed/wiring"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
@@ -94,19 +94,19 @@ func TestARefusedListIsExplainedUntilTheReplicaResumes(t *testing.T) {
 		f.until("00:01:00")
 		later := f.connectedReplica("later", f.nodes...)
 		page, health := status.Page(later.Scheduler), status.Health(later.Scheduler)
-		refused := diagnosis.OtherList
+		refused := fault.OtherList
 		for _, at := range []string{"00:01:01", "00:02:00"} { // during the first quarantine, and later
 			f.until(at)
 			get(f, health, "/?need=quorum").is(http.StatusServiceUnavailable).
-				has("no quorum: "+refused.Cause, refused.Remedy)
-			get(f, page, "/").says(refused.Cause, refused.Remedy[1:], "old").lacks("Starting")
+				has("no quorum: "+string(refused), refused.Remedy())
+			get(f, page, "/").says(string(refused), refused.Remedy()[1:], "old").lacks("Starting")
 			get(f, status.Health(old.Scheduler), "/?need=quorum").is(http.StatusOK)
 		}
 		old.stop()
 		old.client.Close()
 		f.until("00:02:45")
 		get(f, health, "/?need=quorum").is(http.StatusOK).has("ok: 3 of 3 nodes vote\n")
-		get(f, page, "/").lacks(refused.Cause)
+		get(f, page, "/").lacks(string(refused))
 	})
 }
 

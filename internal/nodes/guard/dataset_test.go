@@ -172,7 +172,7 @@ func TestAResentBatchDoesNotCountIfItsFirstCopyShowedAClockStep(t *testing.T) {
 		server.ShowReplicas(1, 0) // so an admission follows the vote, and finds the connection broken
 		c.route.afterNext(script.Acquire, func(*redisnode.Batch) { server.Faults().Down(true) })
 		batch := &redisnode.Batch{Calls: []redisnode.Call{c.acquire("k")}}
-		wantIs(t, c.Run(t.Context(), batch), fault.ErrNoAnswer)
+		wantIs(t, c.Run(t.Context(), batch), fault.Unreachable)
 		synctest.Wait()
 		server.Faults().Clear()
 		wantNil(t, c.Run(t.Context(), batch))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
+	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -127,7 +128,7 @@ func (n *notifier) warnOfRefusal(refusal error) {
 	// IsRefusal is true only if the server itself needs a remedy, as with a wrong password. It is
 	// false for a duplicate, for example, whose server works. The client's OnRefusal would wrongly
 	// log that such a node refuses requests.
-	if report := n.settings.OnRefusal; report != nil && redisnode.IsRefusal(refusal) {
+	if report := n.settings.OnRefusal; report != nil && diagnosis.IsRefusal(refusal) {
 		report(n.node, refusal)
 		return
 	}

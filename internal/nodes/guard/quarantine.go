@@ -134,8 +134,8 @@ func (e *env) newWaitError(left time.Duration) *WaitError {
 	return w
 }
 
-// Is makes the error match fault.ErrQuarantined.
-func (*WaitError) Is(target error) bool { return target == fault.ErrQuarantined }
+// Is makes the error match fault.Waiting.
+func (*WaitError) Is(target error) bool { return target == fault.Waiting }
 
 func (e *WaitError) Error() string {
 	text := fmt.Sprintf("not ready for another %v: %s", e.Left.Round(time.Millisecond), e.reason())

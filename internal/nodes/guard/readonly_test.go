@@ -33,7 +33,7 @@ func TestTheCommandWithoutInfoWritesNothing(t *testing.T) {
 func TestTheCommandSaysWhyNoClientCouldUseANode(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *fakenode.Node) {
 		server.ShowReplicas(0, 1)
-		wantIs(t, newClient(t, cli, server).check(), fault.ErrMinReplicas)
+		wantIs(t, newClient(t, cli, server).check(), fault.TooFewReplicas)
 	})
 }
 

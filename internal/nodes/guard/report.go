@@ -29,7 +29,7 @@ type NodeReport struct {
 }
 
 // ErrNotContacted is the error of a node about which nothing is known yet.
-var ErrNotContacted = fault.Mark(errors.New("has not answered yet"), fault.ErrNoAnswer)
+var ErrNotContacted = fault.Unreachable.New("has not answered yet")
 
 // CachedReport is like Report, but uses the refusal that earlier handshakes have stored. If there
 // is none, it uses writeErr, which is the node's error reply to the last trial write, or nil.
@@ -73,7 +73,7 @@ func (g *Guard) Report(refusal error) NodeReport {
 	if (r.Err == nil || errors.Is(r.Err, errNeverAdmitted)) && refuses {
 		r.Err = fmt.Errorf("not usable: it refuses writes because min-replicas-to-write is %d and"+
 			" only %d of its Redis replicas answer", r.MinReplicas, r.GoodReplicas)
-		r.Err = fault.Mark(r.Err, fault.ErrMinReplicas)
+		r.Err = fault.TooFewReplicas.Wrap(r.Err)
 	}
 	if left := g.clock.quarantineLeft(now); r.Err == nil && left > 0 {
 		r.Err = &WaitError{Left: left, Stepped: true}

@@ -36,7 +36,7 @@ func explainCluster(prefix string) error {
 	err := fmt.Errorf("%w, which needs a hash tag in the key prefix%s. Set Prefix: %q in"+
 		" redlock.Config (for the command, -prefix '%[3]s'), and list the cluster once, in Addrs or"+
 		" Redis", errCluster, redisnode.EmptyTagNote(prefix), tagged)
-	return fault.Mark(err, redisnode.ErrNeedsHashTag)
+	return fault.Mark(err, fault.ErrNeedsHashTag)
 }
 
 // serverInfo caches what a node's server reports about itself, and whether the server is

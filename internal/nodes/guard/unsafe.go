@@ -33,7 +33,7 @@ var (
 		Remedy: "use Redis or Valkey" + orAcceptTheRisk,
 	}
 
-	errBelowMinReplicas = fmt.Errorf("not usable: %w", fault.ErrMinReplicas)
+	errBelowMinReplicas = fault.TooFewReplicas.New("not usable: min-replicas-to-write is not met")
 )
 
 // checkProduct returns a refusal if the guard cannot rely on the scripts of this server.

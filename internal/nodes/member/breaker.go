@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
 	"github.com/quorumlock/quorumlock/internal/nodes/timing"
+	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
@@ -215,7 +216,7 @@ func (b *breaker) probe() {
 	if recovered {
 		m.healthChanged(nil)
 		m.pending.retry()
-	} else if redisnode.IsRefusal(err) { // such as a server that is back with another password
+	} else if diagnosis.IsRefusal(err) { // such as a server that is back with another password
 		m.guard.ReportCheck(err)
 	}
 	m.mu.Lock()

@@ -8,7 +8,7 @@ import (
 )
 
 // ErrStopped is the error of calls that were in progress when the Group was stopped.
-var ErrStopped = fault.Mark(errors.New("quorum: engine stopped"), fault.ErrClientClosed)
+var ErrStopped = fault.Closed.New("quorum: engine stopped")
 
 // A NodeErr is the reason why a node did not vote or answer.
 type NodeErr struct {

@@ -249,7 +249,7 @@ func (m *member) recordTrial(refusal error) error {
 	if prefix := m.settings.Prefix; redisnode.HasCode(refusal, "CROSSSLOT") {
 		refusal = fmt.Errorf("not usable: it spreads keys over several shards (%w). Give the key"+
 			" prefix a hash tag: set Prefix: %q", refusal, redisnode.SuggestPrefix(prefix))
-		refusal = fault.Mark(refusal, redisnode.ErrNeedsHashTag)
+		refusal = fault.Mark(refusal, fault.ErrNeedsHashTag)
 	}
 	if refusal == nil {
 		m.acceptIfAdmitted()

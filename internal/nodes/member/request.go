@@ -15,9 +15,8 @@ import (
 // mistake those for its own deadline.
 var (
 	errNodeTimeout = fault.ErrTimeout
-	errUnsent      = fault.Mark(errors.New("not sent in time: the node is not keeping up"),
-		fault.ErrNoAnswer)
-	errClosed = fault.ErrClientClosed
+	errUnsent      = fault.Unreachable.New("not sent in time: the node is not keeping up")
+	errClosed      = fault.Closed.New("client closed")
 )
 
 // IsTimeout reports whether err says that a node did not answer in time, or that the request could

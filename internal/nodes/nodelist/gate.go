@@ -91,9 +91,8 @@ func (w *Watch) open(s standing) {
 func (w *Watch) publish(s standing) {
 	var refusal error
 	if s.waits() {
-		refusal = fault.Mark(fmt.Errorf("another list of nodes came first: %s, and this client"+
-			" has %s", s.rival, strings.Join(slices.Sorted(slices.Values(w.addrs)), ", ")),
-			fault.ErrOtherList)
+		refusal = fault.OtherList.Wrap(fmt.Errorf("another list of nodes came first: %s, and this"+
+			" client has %s", s.rival, strings.Join(slices.Sorted(slices.Values(w.addrs)), ", ")))
 	}
 	w.refusal.Store(&refusal)
 	w.signal()

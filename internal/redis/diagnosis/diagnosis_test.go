@@ -1,4 +1,4 @@
-package diagnosis
+package diagnosis_test
 
 import (
 	"context"
@@ -15,32 +15,34 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
+	_ "github.com/quorumlock/quorumlock/internal/redis/goredis" // sets ErrClosedClient
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 func TestTheTypeOrTheCodeOfAnErrorDecides(t *testing.T) {
 	t.Parallel()
-	for err, want := range map[error]Diagnosis{
-		reply("WRONGPASS invalid username-password pair"):  wrongPassword,
-		reply("ERR DB index is out of range"):              replies["ERR DB index"],
-		reply("ERR ACL failure in script: no 'hset'"):      replies["NOPERM"],
-		reply("BUSYKEY is not BUSY"):                       unknown,
-		errors.New("OOM, but not from Redis"):              unknown,
-		fault.ErrReplica:                                   readOnly,
-		fault.ErrTimeout:                                   Unreachable,
-		io.EOF:                                             hangsUp,
-		fault.ErrProtectedMode:                             protectedMode,
-		reply("DENIED Redis is running in protected mode"): protectedMode,
-		tls.RecordHeaderError{}:                            wrongScheme,
-		&net.OpError{Err: syscall.ECONNREFUSED}:            Unreachable,
-		&net.OpError{Err: &net.DNSError{}}:                 unknownHost,
-		&tls.CertificateVerificationError{Err: io.EOF}:     badCertificate,
-		&guard.WaitError{}:                                 Waiting,
-		redis.ErrClosed:                                    Closed,
+	for err, want := range map[error]fault.Cause{
+		reply("WRONGPASS invalid username-password pair"):  fault.WrongPassword,
+		reply("ERR DB index is out of range"):              fault.NoDatabase,
+		reply("ERR ACL failure in script: no 'hset'"):      fault.NoPermission,
+		reply("BUSYKEY is not BUSY"):                       fault.Unknown,
+		errors.New("OOM, but not from Redis"):              fault.Unknown,
+		fault.ErrReplica:                                   fault.ReadOnly,
+		fault.ErrTimeout:                                   fault.Unreachable,
+		io.EOF:                                             fault.HangsUp,
+		fault.ProtectedMode:                                fault.ProtectedMode,
+		reply("DENIED Redis is running in protected mode"): fault.ProtectedMode,
+		tls.RecordHeaderError{}:                            fault.WrongScheme,
+		&net.OpError{Err: syscall.ECONNREFUSED}:            fault.Unreachable,
+		&net.OpError{Err: &net.DNSError{}}:                 fault.UnknownHost,
+		&tls.CertificateVerificationError{Err: io.EOF}:     fault.BadCertificate,
+		&guard.WaitError{}:                                 fault.Waiting,
+		redis.ErrClosed:                                    fault.Closed,
 	} {
-		if got := Of(Explain(fmt.Errorf("admission: %w", err))); got != want {
-			t.Errorf("%v: got %q, want %q", err, got.Cause, want.Cause)
+		if got := diagnosis.Of(diagnosis.Explain(fmt.Errorf("admission: %w", err))).Cause; got != want {
+			t.Errorf("%v: got %q, want %q", err, got, want)
 		}
 	}
 }
@@ -55,7 +57,7 @@ func TestALackOfFilesIsNotBlamedOnRedis(t *testing.T) {
 			fmt.Errorf("redis: all sentinels are unreachable: %w", dial),
 			redisnode.AsTimeout(errors.Join(context.DeadlineExceeded, dial)),
 		} {
-			if got := Of(err).Remedy; !strings.Contains(got, "ulimit -n") {
+			if got := diagnosis.Of(err).Remedy; !strings.Contains(got, "ulimit -n") {
 				t.Errorf("%v: got the remedy %q, want the limit of the process", err, got)
 			}
 		}
@@ -66,9 +68,9 @@ func TestOnlyAKnownReplyGetsARemedy(t *testing.T) {
 	t.Parallel()
 	for err, want := range map[reply]string{
 		"QUOTA exceeded": "QUOTA exceeded",
-		"OOM full":       "out of memory: OOM full; remedy: " + replies["OOM"].Remedy,
+		"OOM full":       "out of memory: OOM full; remedy: " + fault.OutOfMemory.Remedy(),
 	} {
-		if got := Explain(err); got.Error() != want || !errors.Is(got, err) {
+		if got := diagnosis.Explain(err); got.Error() != want || !errors.Is(got, err) {
 			t.Errorf("got %q, want %q around the reply", got, want)
 		}
 	}
@@ -76,7 +78,7 @@ func TestOnlyAKnownReplyGetsARemedy(t *testing.T) {
 
 func TestWaitingIsTheRemedyOnlyIfItBringsAQuorum(t *testing.T) {
 	t.Parallel()
-	var all Findings
+	var all diagnosis.Findings
 	for i, err := range []error{reply("OOM"), &guard.WaitError{}, fault.ErrTimeout,
 		reply("OOM"), nil, fault.ErrJoining} {
 		all.Add(fmt.Sprint(i), err)

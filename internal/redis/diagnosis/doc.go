@@ -1,8 +1,3 @@
-// Package diagnosis answers why a node does not vote, and what an operator should do about it.
-// Errors, the log, the status page and the command all take those words from here.
-//
-// A diagnosis follows from the type of an error, or from the reply of Redis. No remedy destroys
-// data, and none is guessed: for an unknown error, the reader is sent to the node's own words.
-// If a symptom has several causes, the remedy names the likely ones, each with its condition.
-// TestRealEachRemedyWorks in package redlock follows the remedies on real servers.
+// Package diagnosis finds the cause of a node's error. Our own errors carry one. For those of the
+// network, of TLS and of go-redis it follows from their type, or from the reply of Redis.
 package diagnosis

@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -13,11 +12,11 @@ import (
 // Describe returns a node's error with the meaning of its reply, for a place that shows the remedy
 // separately. The text is safe to print, although a node can reply with arbitrary bytes.
 func Describe(err error) error {
-	if d, ok := ofReply(err); ok {
-		err = fmt.Errorf("%s: %w", d.Cause, err)
+	if cause := ofReply(err); cause != "" {
+		err = fmt.Errorf("%s: %w", cause, err)
 	}
 	if code := redisnode.ErrorCode(redisnode.ReplyText(err)); code == "MOVED" || code == "CROSSSLOT" {
-		err = fault.Mark(err, redisnode.ErrNeedsHashTag)
+		err = fault.Mark(err, fault.ErrNeedsHashTag)
 	}
 	return safetext.Error(err)
 }
@@ -29,19 +28,19 @@ func Explain(err error) error {
 		return nil
 	}
 	d := Of(err)
-	needsRemedy := redisnode.IsRefusal(err) || slices.Contains(obscure, d)
-	if d == unknown || !needsRemedy {
+	needsRemedy := IsRefusal(err) || slices.Contains(obscure, d.Cause)
+	if d.Cause == fault.Unknown || !needsRemedy {
 		return Describe(err)
 	}
 	return &explainedError{described: Describe(err), remedy: d.Remedy}
 }
 
 // obscure lists the other failures whose errors do not show what to check.
-var obscure = []Diagnosis{hangsUp, badCertificate, wrongScheme, noPrimary, silentSentinels,
-	primaryDown, OtherList}
+var obscure = []fault.Cause{fault.HangsUp, fault.BadCertificate, fault.WrongScheme, fault.NoPrimary,
+	fault.SilentSentinels, fault.PrimaryDown, fault.OtherList}
 
 // HasRemedy reports whether Explain has put the remedy into the text of err.
-func HasRemedy(err error) bool { return errors.As(err, new(*explainedError)) }
+func HasRemedy(err error) bool { return has[*explainedError](err) }
 
 // WithoutRemedy shortens a result of Explain to that of Describe.
 func WithoutRemedy(err error) error {

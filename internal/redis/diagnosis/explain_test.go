@@ -1,10 +1,11 @@
-package diagnosis
+package diagnosis_test
 
 import (
 	"errors"
 	"strings"
 	"testing"
 
+	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
@@ -22,7 +23,7 @@ func FuzzExplain(f *testing.F) {
 	f.Add("NOAUTH")
 	f.Add("\x1b\xff")
 	f.Fuzz(func(t *testing.T, text string) {
-		err := Explain(reply(text))
+		err := diagnosis.Explain(reply(text))
 		if !safetext.IsPlain(err.Error()) || !strings.Contains(err.Error(), safetext.Text(text)) {
 			t.Errorf("%q is shown as %q", text, err)
 		}

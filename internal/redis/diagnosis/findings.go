@@ -10,12 +10,12 @@ import (
 
 // A Finding is a diagnosis, and the nodes that it applies to.
 type Finding struct {
-	Diagnosis
+	fault.Diagnosis
 	Nodes []string
 }
 
 // String returns a text such as "a:6379, b:6379: out of memory".
-func (f Finding) String() string { return strings.Join(f.Nodes, ", ") + ": " + f.Cause }
+func (f Finding) String() string { return strings.Join(f.Nodes, ", ") + ": " + string(f.Cause) }
 
 // Findings group the nodes that do not vote by their diagnoses. The zero value is empty.
 type Findings []Finding
@@ -36,7 +36,7 @@ func (all *Findings) Add(node string, err error) {
 // Blocking returns the findings that stand in the way of a quorum which lacks so many votes. If
 // waiting brings those votes, that is only the wait. Otherwise it is all but the wait.
 func (all Findings) Blocking(missing int) Findings {
-	i := slices.IndexFunc(all, func(f Finding) bool { return f.Diagnosis == Waiting })
+	i := slices.IndexFunc(all, func(f Finding) bool { return f.Cause == fault.Waiting })
 	switch {
 	case i < 0:
 		return all
@@ -46,15 +46,15 @@ func (all Findings) Blocking(missing int) Findings {
 	return slices.Concat(all[:i], all[i+1:])
 }
 
-// Are reports whether all nodes have this diagnosis, and there is at least one.
-func (all Findings) Are(d Diagnosis) bool { return len(all) == 1 && all[0].Diagnosis == d }
+// Are reports whether all nodes have this cause, and there is at least one.
+func (all Findings) Are(c fault.Cause) bool { return len(all) == 1 && all[0].Cause == c }
 
 // Headline names the cause if there is only one.
 func (all Findings) Headline() string {
 	if len(all) == 1 {
 		return all[0].Headline
 	}
-	return Unreachable.Headline
+	return fault.Unreachable.Headline()
 }
 
 // Advice returns one line for each finding, with its nodes, cause and remedy.

@@ -5,19 +5,17 @@ import (
 	"slices"
 
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // lastingAtConnect lists the refusals with which a server also closes the connection.
-var lastingAtConnect = []Diagnosis{refusedTLS, wrongScheme, protectedMode}
+var lastingAtConnect = []fault.Cause{fault.RefusedTLS, fault.WrongScheme, fault.ProtectedMode}
 
-// lasting lists the diagnoses that only a change of settings ends. A hang-up, a silent handshake
+// lasting lists the causes that only a change of settings ends. A hang-up, a silent handshake
 // and an unknown host are not among them, because a server that is down looks the same.
-var lasting = slices.Concat(lastingAtConnect, []Diagnosis{
-	badCertificate,
-	wrongPassword, sentinelLogin, primaryLogin, noLogin, replies["NOAUTH"], replies["ERR AUTH"],
-	forbiddenInScripts, replies["NOPERM"], replies["ERR unknown command"],
-	replies["ERR DB index"], replies["ERR SELECT is not allowed"], replies["CROSSSLOT"],
+var lasting = slices.Concat(lastingAtConnect, []fault.Cause{
+	fault.BadCertificate, fault.WrongPassword, fault.SentinelLogin, fault.PrimaryLogin, fault.NoLogin,
+	fault.NeedsPassword, fault.NoPassword, fault.ForbiddenInScripts, fault.NoPermission,
+	fault.UnknownCommand, fault.NoDatabase, fault.OnlyDatabase0, fault.CrossSlot,
 })
 
 // Lasts reports whether waiting cannot end the error of a node, because the settings of the client
@@ -26,12 +24,12 @@ func Lasts(err error) bool {
 	switch {
 	case err == nil:
 		return false
-	case errors.As(err, new(*fault.UnsafeError)), errors.Is(err, fault.ErrWrongServer):
+	case has[*fault.UnsafeError](err), errors.Is(err, fault.ErrWrongServer):
 		return true
-	case redisnode.IsSentinelFailure(err):
-		return mostSentinelsRefuse(redisnode.SentinelErrors(err))
+	case IsSentinelFailure(err):
+		return mostSentinelsRefuse(sentinelErrors(err))
 	}
-	return slices.Contains(lasting, Of(err))
+	return slices.Contains(lasting, Of(err).Cause)
 }
 
 // mostSentinelsRefuse reports whether most of these errors, one for each sentinel, last. One new
@@ -39,7 +37,7 @@ func Lasts(err error) bool {
 func mostSentinelsRefuse(errs []error) bool {
 	refusals := 0
 	for _, err := range errs {
-		if redisnode.IsUnknownGroup(err) || slices.Contains(lasting, Of(err)) {
+		if IsUnknownGroup(err) || slices.Contains(lasting, Of(err).Cause) {
 			refusals++
 		}
 	}
@@ -49,5 +47,5 @@ func mostSentinelsRefuse(errs []error) bool {
 // MayHide reports whether err can be another symptom of an earlier refusal. A server that wants a
 // client certificate sends an alert and closes the connection, and the client sees either of them.
 func MayHide(err, refusal error) bool {
-	return redisnode.IsHangUp(err) && slices.Contains(lastingAtConnect, Of(refusal))
+	return IsHangUp(err) && slices.Contains(lastingAtConnect, Of(refusal).Cause)
 }

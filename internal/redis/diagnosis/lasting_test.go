@@ -1,4 +1,4 @@
-package diagnosis
+package diagnosis_test
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
@@ -30,19 +31,19 @@ func TestOnlyARefusalOfTheSettingsLasts(t *testing.T) {
 	for want, errs := range map[bool][]error{
 		true: {
 			reply("WRONGPASS"), reply("NOPERM"), reply("ERR DB index is out of range"), untrusted,
-			&fault.UnsafeError{}, fault.ErrWrongServer, fault.ErrWrongScheme,
+			&fault.UnsafeError{}, fault.ErrWrongServer, fault.WrongScheme,
 			sentinels(untrusted), sentinels(redis.Nil), sentinels(down, redis.Nil, redis.Nil),
 			sentinels(context.DeadlineExceeded, untrusted, untrusted),
 		},
 		false: {
 			down, io.EOF, &net.DNSError{}, &guard.WaitError{}, fault.ErrTimeout,
-			fault.ErrSilentHandshake, fault.ErrReplica, fault.ErrOtherList,
+			fault.SilentHandshake, fault.ErrReplica, fault.OtherList,
 			reply("OOM"), reply("LOADING"), reply("MOVED 1 a:1"), reply("ERR max number of clients"),
 			sentinels(down), sentinels(untrusted, down), sentinels(redis.Nil, down, down),
 		},
 	} {
 		for _, err := range errs {
-			if got := Lasts(fmt.Errorf("admission: %w", err)); got != want {
+			if got := diagnosis.Lasts(fmt.Errorf("admission: %w", err)); got != want {
 				t.Errorf("%v: got %v, want %v", err, got, want)
 			}
 		}

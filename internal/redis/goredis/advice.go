@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 
+	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
@@ -39,14 +40,16 @@ func (n *RedisNode) explain(err error) error {
 		}
 	}
 	if errors.As(err, new(*schemeError)) {
-		if n.group != nil && n.group.primary.wasNamed() && !redisnode.IsSentinelFailure(err) {
+		if n.group != nil && n.group.primary.wasNamed() && !diagnosis.IsSentinelFailure(err) {
 			return fault.Mark(fmt.Errorf("%w. %s", withoutSchemeAdvice(err), fault.AdviceGroupTLS), redisnode.ErrAdvised)
 		}
 		return err
 	}
 	silent := isSilent(err)
+	// go-redis retries stopped sentinels for longer than a request may take, so they look like a
+	// silent primary.
 	if !n.HasPlainAddress() && silent {
-		err = fault.Mark(redisnode.AsTimeout(err), fault.ErrSentinelTimeout)
+		err = fault.SilentSentinels.Wrap(redisnode.AsTimeout(err))
 	}
 	options := n.client.Options()
 	announced := n.name == "" // so another member of its cluster has accepted these options
@@ -61,7 +64,7 @@ func (n *RedisNode) explain(err error) error {
 	case silent:
 		err = redisnode.AsTimeout(err)
 		advice = "Check the address and firewalls. " + advice
-	case redisnode.ClosedByPeer(err) && options.TLSConfig == nil:
+	case diagnosis.ClosedByPeer(err) && options.TLSConfig == nil:
 		advice += ". " + fault.AdviceProxy
 	default:
 		return err
@@ -75,14 +78,14 @@ func (n *RedisNode) explain(err error) error {
 func (n *RedisNode) withTLSAdvice(explained, cause error) error {
 	isPlain := n.client.Options().TLSConfig == nil
 	isSchemeError := errors.As(errors.Join(cause, n.group.primary.lastDialErr()), new(*schemeError))
-	suggestsScheme := isSchemeError || (isPlain && redisnode.IsHangUp(cause))
+	suggestsScheme := isSchemeError || (isPlain && diagnosis.IsHangUp(cause))
 	if n.reached.Load() || !suggestsScheme {
 		return explained
 	}
 	return fmt.Errorf("%w. %s", explained, fault.AdviceGroupTLS)
 }
 
-func isSilent(err error) bool { return isTimeout(err) || errors.Is(err, fault.ErrNoAnswer) }
+func isSilent(err error) bool { return isTimeout(err) || errors.Is(err, fault.Unreachable) }
 
 // schemeAdvice says how to switch TLS on, or off if the node uses it.
 func (n *RedisNode) schemeAdvice() string {

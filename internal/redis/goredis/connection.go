@@ -15,6 +15,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -36,6 +37,9 @@ type connection struct {
 	answered     bool // the node has replied since the connection was taken
 	abandoned    bool // a call has left without its replies, so client is of no more use
 }
+
+// errIdleClosed reports that a connection was closed while it was idle. Nothing was sent.
+var errIdleClosed = fault.HangsUp.New("connection closed")
 
 // openConnection blocks until the node has answered on a new connection. The connection sets heard
 // whenever it receives data.
@@ -65,7 +69,7 @@ func (c *connection) startClient(ctx context.Context, options redis.Options) err
 	var greetedAt time.Time
 	options.Dialer = func(context.Context, string, string) (net.Conn, error) {
 		if dialed.Swap(true) {
-			return failedConn{fmt.Errorf("%w", redisnode.ErrIdleClosed)}, nil // go-redis unwraps one layer
+			return failedConn{fmt.Errorf("%w", errIdleClosed)}, nil // go-redis unwraps one layer
 		}
 		return c.wire.withLivenessCheck(), nil
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
+	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
@@ -131,7 +132,7 @@ func (d *nodeDialer) sharedClient(lifetime context.Context, addr string) *redis.
 // connection or wait. Like a replyError, it wraps no other error.
 type schemeError struct {
 	symptom, advice string
-	kind            error // what the symptom proves; a proxy without its server also hangs up
+	cause           fault.Cause // what the symptom proves; a proxy without its server also hangs up
 }
 
 // tlsAlert is the first byte that a TLS server sends to a plaintext client. No Redis reply starts
@@ -139,7 +140,7 @@ type schemeError struct {
 const tlsAlert = 21
 
 func (e *schemeError) Error() string        { return e.symptom + ". " + e.advice }
-func (e *schemeError) Is(target error) bool { return target == e.kind }
+func (e *schemeError) Is(target error) bool { return target == e.cause }
 
 // dialer returns a dial function that applies the options, and the user's TLS settings, if any.
 func dialer(
@@ -180,13 +181,13 @@ func handshakeError(err error) error {
 	var noTLS tls.RecordHeaderError
 	switch {
 	case errors.As(err, &noTLS):
-		return &schemeError{symptom: "answered without TLS", advice: fault.AdviceNoTLS, kind: fault.ErrWrongScheme}
+		return &schemeError{symptom: "answered without TLS", advice: fault.AdviceNoTLS, cause: fault.WrongScheme}
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return &schemeError{symptom: fault.ErrSilentHandshake.Error(), advice: fault.AdviceNoTLS,
-			kind: fault.ErrSilentHandshake}
-	case redisnode.ClosedByPeer(err):
+		return &schemeError{symptom: "TLS handshake timed out", advice: fault.AdviceNoTLS,
+			cause: fault.SilentHandshake}
+	case diagnosis.ClosedByPeer(err):
 		return &schemeError{symptom: "closed the connection during the TLS handshake",
-			advice: fault.AdviceNoTLS, kind: fault.ErrHungUp}
+			advice: fault.AdviceNoTLS, cause: fault.HangsUp}
 	}
 	return err
 }
@@ -194,8 +195,8 @@ func handshakeError(err error) error {
 // refusals are the replies with which a server closes a connection that it has just accepted.
 // go-redis takes them for a server without HELLO, and reports only its next command's failure.
 var refusals = map[string]error{
-	"-ERR max number of clients": fault.ErrMaxClients,
-	"-DENIED ":                   fault.ErrProtectedMode,
+	"-ERR max number of clients": fault.TooManyClients.New("max number of clients reached"),
+	"-DENIED ":                   fault.ProtectedMode.New("the server is in protected mode"),
 }
 
 // refusalIn returns an error if the first data on a connection is one of the refusals.
@@ -210,10 +211,10 @@ func refusalIn(data []byte) error {
 
 // firstReadError returns the error for a connection that ended before any data arrived.
 func firstReadError(conn net.Conn, err error) error {
-	if _, secure := conn.(*tls.Conn); secure || !redisnode.ClosedByPeer(err) ||
+	if _, secure := conn.(*tls.Conn); secure || !diagnosis.ClosedByPeer(err) ||
 		conn.RemoteAddr().Network() == "unix" {
 		return err
 	}
 	symptom := fmt.Sprintf("closed the connection before its first reply (%v)", err)
-	return &schemeError{symptom: symptom, advice: fault.AdviceTLS + ". " + fault.AdviceProxy, kind: fault.ErrHungUp}
+	return &schemeError{symptom: symptom, advice: fault.AdviceTLS + ". " + fault.AdviceProxy, cause: fault.HangsUp}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
@@ -117,18 +118,18 @@ func (g *group) close(client *redis.Client) error {
 
 // explain says which part of the address has caused an error reply, if any has.
 func (g *group) explain(err error, servers *redis.Options) error {
-	reply, atSentinel := redisnode.ReplyText(err), redisnode.IsSentinelFailure(err)
+	reply, atSentinel := redisnode.ReplyText(err), diagnosis.IsSentinelFailure(err)
 	refused := failedLogin.MatchString(reply) || redisnode.ErrorCode(reply) == "NOAUTH"
 	if atSentinel {
 		err = hidePassword(err, g.sentinelPassword)
 	}
 	switch {
-	case atSentinel && redisnode.IsUnknownGroup(err):
+	case atSentinel && diagnosis.IsUnknownGroup(err):
 		return fault.Mark(fmt.Errorf("%w (a sentinel does not know this master_name)", err), redisnode.ErrAdvised)
 	case atSentinel && refused:
-		return loginError(err, fault.ErrSentinelLogin, g.sentinelUser, g.sentinelPassword)
+		return loginError(err, fault.SentinelLogin, g.sentinelUser, g.sentinelPassword)
 	case refused:
-		return loginError(err, fault.ErrPrimaryLogin, servers.Username, servers.Password)
+		return loginError(err, fault.PrimaryLogin, servers.Username, servers.Password)
 	}
 	return err
 }
@@ -136,7 +137,7 @@ func (g *group) explain(err error, servers *redis.Options) error {
 // withPortAdvice adds the usual port to a failure of sentinels that have never named a primary, if
 // the address has no port, or if it leads to a server without the command SENTINEL.
 func (g *group) withPortAdvice(err error) error {
-	atSentinel := redisnode.IsSentinelFailure(err) || errors.Is(err, fault.ErrSentinelTimeout)
+	atSentinel := diagnosis.IsSentinelFailure(err) || errors.Is(err, fault.SilentSentinels)
 	if !atSentinel || g.primary.wasNamed() {
 		return err
 	}
@@ -154,10 +155,10 @@ func (g *group) withPortAdvice(err error) error {
 // unknownSentinel matches the reply of Redis itself to a command for a sentinel.
 var unknownSentinel = regexp.MustCompile(`(?i)^ERR unknown command\W+sentinel\b`)
 
-// loginError marks err as the failure of a login with these credentials.
-func loginError(err, login error, user, password string) error {
+// loginError returns err as the failure of a login with these credentials.
+func loginError(err error, login fault.Cause, user, password string) error {
 	if hasVariable(user, password) {
 		err = fmt.Errorf("%w (%s)", err, fault.AdviceVariable)
 	}
-	return fault.Mark(fault.Mark(err, login), redisnode.ErrAdvised)
+	return fault.Mark(login.Wrap(err), redisnode.ErrAdvised)
 }

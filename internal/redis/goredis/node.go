@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 	"golang.org/x/time/rate"
 
+	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
@@ -125,11 +126,11 @@ func (n *RedisNode) withConnection(
 		case err == nil:
 			n.trips.add(time.Since(began))
 			n.unansweredSince.Store(nil)
-		case errors.Is(err, redisnode.ErrIdleClosed) && !answered:
+		case errors.Is(err, errIdleClosed) && !answered:
 			continue
-		case !loggedIn && (redisnode.ClosedByPeer(err) || errors.Is(err, redisnode.ErrIdleClosed)):
+		case !loggedIn && (diagnosis.ClosedByPeer(err) || errors.Is(err, errIdleClosed)):
 			err = pingErr // before a login, Redis closes the connection at a long command
-		case predatesCall && redisnode.ClosedByPeer(err) && ctx.Err() == nil:
+		case predatesCall && diagnosis.ClosedByPeer(err) && ctx.Err() == nil:
 			err = &redisnode.StaleError{Err: err}
 		}
 		return err
@@ -239,7 +240,7 @@ func (n *RedisNode) pipeline(
 		return err
 	}
 	commands, err := conn.exec(ctx, conn.pipe)
-	if n.pool == nil && redisnode.ClosedByPeer(err) {
+	if n.pool == nil && diagnosis.ClosedByPeer(err) {
 		return cmp.Or(missingLogin(commands), err)
 	}
 	// Explain must see a group's missing login, in order to say which of the two it is.
@@ -270,7 +271,7 @@ func isConnectionFailure(commands []redis.Cmder, err error) bool {
 	if !redisnode.IsErrorReply(err) {
 		return true
 	}
-	refusedBeforeCommands := redisnode.HasCode(err, "WRONGPASS") || redisnode.IsSentinelFailure(err)
+	refusedBeforeCommands := redisnode.HasCode(err, "WRONGPASS") || diagnosis.IsSentinelFailure(err)
 	return refusedBeforeCommands || noneAnswered(commands)
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
@@ -101,7 +102,7 @@ func (w *primaryWatch) explain(err error) error {
 	w.mu.Lock()
 	addr, dialErr, asking := w.addr, w.dialErr, w.asking
 	w.mu.Unlock()
-	if addr == "" || redisnode.IsSentinelFailure(err) || !isGone(err) {
+	if addr == "" || diagnosis.IsSentinelFailure(err) || !isGone(err) {
 		return nil
 	}
 	silent := isSilent(err)
@@ -111,23 +112,23 @@ func (w *primaryWatch) explain(err error) error {
 		err = fmt.Errorf("%w (%w)", err, redisnode.OpaqueError{Cause: withoutSchemeAdvice(dialErr)})
 	}
 	if silent && asking && dialErr == nil { // the sentinels may be the ones that are silent
-		return fault.Mark(fault.Mark(err, fault.ErrSentinelTimeout), redisnode.ErrAdvised)
+		return fault.Mark(fault.SilentSentinels.Wrap(err), redisnode.ErrAdvised)
 	}
-	return fault.Mark(fault.Mark(err, fault.ErrPrimaryDown), redisnode.ErrAdvised)
+	return fault.Mark(fault.PrimaryDown.Wrap(err), redisnode.ErrAdvised)
 }
 
 // isGone reports whether err is what a stopped, frozen or unreachable server causes.
 func isGone(err error) bool {
 	failed, ok := errors.AsType[*net.OpError](err)
 	dialFailed := ok && failed.Op == "dial"
-	silent := isSilent(err) || errors.Is(err, fault.ErrSilentHandshake)
-	return dialFailed || silent || redisnode.IsHangUp(err)
+	silent := isSilent(err) || errors.Is(err, fault.SilentHandshake)
+	return dialFailed || silent || diagnosis.IsHangUp(err)
 }
 
 // withoutSchemeAdvice returns only the symptom if err is a schemeError, and otherwise err.
 func withoutSchemeAdvice(err error) error {
 	if scheme, ok := errors.AsType[*schemeError](err); ok {
-		return fault.Mark(errors.New(scheme.symptom), scheme.kind)
+		return scheme.cause.New(scheme.symptom)
 	}
 	return err
 }

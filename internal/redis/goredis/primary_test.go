@@ -26,10 +26,10 @@ func TestOnlyAPrimaryThatTheSentinelsHaveJustNamedIsCalledDown(t *testing.T) {
 		err, want     error
 		says          string
 	}{
-		{"stopped", refused, false, fault.ErrTimeout, fault.ErrPrimaryDown, "connection refused"},
-		{"frozen", nil, false, fault.ErrTimeout, fault.ErrPrimaryDown, "no answer in time"},
-		{"frozen with TLS", handshake, false, handshake, fault.ErrPrimaryDown, "TLS handshake"},
-		{"sentinels gone too", refused, true, fault.ErrTimeout, fault.ErrSentinelTimeout, "no answer in time"},
+		{"stopped", refused, false, fault.ErrTimeout, fault.PrimaryDown, "connection refused"},
+		{"frozen", nil, false, fault.ErrTimeout, fault.PrimaryDown, "no answer in time"},
+		{"frozen with TLS", handshake, false, handshake, fault.PrimaryDown, "TLS handshake"},
+		{"sentinels gone too", refused, true, fault.ErrTimeout, fault.SilentSentinels, "no answer in time"},
 	} {
 		var watch primaryWatch
 		dial := watch.watching(func(context.Context, string, string) (net.Conn, error) {
@@ -122,7 +122,7 @@ func TestAPrimaryThatAnswersWithTLSIsNotBlamedOnTheScheme(t *testing.T) {
 	}
 	defer node.Close()
 	node.group.primary.named("127.0.0.2:6379")
-	alert := &schemeError{symptom: "answered with TLS", advice: fault.AdviceTLS, kind: fault.ErrWrongScheme}
+	alert := &schemeError{symptom: "answered with TLS", advice: fault.AdviceTLS, cause: fault.WrongScheme}
 	if got, want := node.Explain(alert).Error(), "answered with TLS. "+fault.AdviceGroupTLS; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

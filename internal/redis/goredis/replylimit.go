@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
@@ -123,7 +124,7 @@ func (c *boundedConn) Close() error {
 func (c *boundedConn) Write(p []byte) (int, error) {
 	c.wrote.Store(true)
 	n, err := c.Conn.Write(p)
-	if err != nil && redisnode.ClosedByPeer(err) && !c.used.Load() {
+	if err != nil && diagnosis.ClosedByPeer(err) && !c.used.Load() {
 		// The server's reason may have arrived, such as the alert for a missing client certificate.
 		// go-redis reads only after it has written its greeting, so no other goroutine reads now.
 		_, reason := c.Read(make([]byte, maxHeader))
@@ -142,7 +143,7 @@ func (c *boundedConn) Read(p []byte) (int, error) {
 		c.reply.left = redisnode.MaxPipelineReply
 	}
 	if n > 0 && !c.received && p[0] == tlsAlert {
-		c.err = &schemeError{symptom: "answered with TLS", advice: fault.AdviceTLS, kind: fault.ErrWrongScheme}
+		c.err = &schemeError{symptom: "answered with TLS", advice: fault.AdviceTLS, cause: fault.WrongScheme}
 		return 0, c.err
 	}
 	if !c.received {

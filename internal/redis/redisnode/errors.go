@@ -40,6 +40,17 @@ func IsErrorReply(err error) bool {
 	return ok
 }
 
+// ReplyText returns the error reply in err without the context that was added to it, or "".
+func ReplyText(err error) string {
+	if reply, ok := errors.AsType[errorReply](err); ok {
+		return reply.Error()
+	}
+	if hidden, ok := errors.AsType[OpaqueError](err); ok {
+		return ReplyText(hidden.Cause)
+	}
+	return ""
+}
+
 // ErrorCode returns the code of an error reply, such as OOM. Redis up to 6.2 and KeyDB put the code
 // after the script location:
 //
@@ -158,7 +169,8 @@ type OpaqueError struct{ Cause error }
 func (e OpaqueError) Error() string { return e.Cause.Error() }
 
 func (e OpaqueError) Is(target error) bool {
-	shown := []error{ErrClosedClient, ErrAnnounced, ErrAdvised, fault.ErrSentinelLogin, fault.ErrPrimaryLogin}
+	shown := []error{ErrClosedClient, ErrAnnounced, ErrAdvised, fault.SentinelLogin,
+		fault.PrimaryLogin}
 	return slices.Contains(shown, target) && errors.Is(e.Cause, target)
 }
 

@@ -1,13 +1,9 @@
 package redisnode
 
 import (
-	"errors"
 	"regexp"
 	"strings"
 )
-
-// ErrNeedsHashTag marks the errors whose remedy is a hash tag in the key prefix.
-var ErrNeedsHashTag = errors.New("the key prefix needs a hash tag")
 
 // HashTag returns the text between the first { of prefix and the next }, or "". Redis Cluster
 // hashes only that text, unless it is empty.

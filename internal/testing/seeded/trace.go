@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
@@ -83,7 +83,7 @@ func (t *Trace) add(actor string, words ...string) {
 	for _, word := range words {
 		line = append(append(line, ' '), strings.ReplaceAll(word, "\n", "|")...)
 	}
-	if t.refused == "" && bytes.Contains(line, []byte(diagnosis.OtherList.Cause)) {
+	if t.refused == "" && bytes.Contains(line, []byte(string(fault.OtherList))) {
 		t.refused = string(line)
 	}
 	t.line = append(line, '\n')

@@ -37,7 +37,7 @@ func (c *Cache) Nodes() []guard.NodeReport {
 			n.report = state
 		// Half the limit, because the check is sent a little after the HTTP request starts to wait.
 		case !n.sentAt.IsZero() && time.Since(n.sentAt) >= max(unresponsiveAfter/2, 2*n.lastLatency()):
-			n.report = guard.NodeReport{Err: fault.ErrNoAnswer}
+			n.report = guard.NodeReport{Err: fault.Unreachable.New("does not answer")}
 		case n.report.Err == nil && (!n.report.Reachable || state.Err != nil):
 			n.report = state // the node was never checked, or has failed since
 		}
