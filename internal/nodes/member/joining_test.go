@@ -14,7 +14,7 @@ func TestJoiningNodeHasNoPendingWork(t *testing.T) {
 	t.Parallel()
 	commands := command.NewBuilder("", time.Second)
 	for range 50 { // the preferred nodes are random
-		nodes := []redisnode.Node{nil, nil, NewJoiningNode("c")} // any contact with the others panics
+		nodes := []redisnode.Node{offlineNode{}, offlineNode{}, NewJoiningNode("c")}
 		g := NewGroup(nodes, guard.Settings{Joining: 0b100, Clock: clock.System{}})
 		g.RetryRelease(2, commands.Ping(), time.Now().Add(time.Hour), true)
 		g.RetryResultWrite(2, commands.Ping(), time.Now().Add(time.Hour))
