@@ -41,9 +41,9 @@
 //	                                            requests fail at once
 //	probe          10 ms, doubling to 500 ms    a probe is sent; an answer      FirstProbeDelay
 //	                                            closes the breaker
-//	connection     the rest of the request      the request fails, but the      redisnode.pool
+//	connection     the rest of the request      the request fails, but the      goredis.pool
 //	                                            dial goes on
-//	dial           ConnectTimeout, default 5 s  the dial fails                  redisnode.pool
+//	dial           ConnectTimeout, default 5 s  the dial fails                  goredis.pool
 //
 //	claim          2 R, within the tick's time  the bid fails                   claim.Claimer
 //	claim's TTL    Grace/4 (20 ms to 1 s), or   a commit no longer counts       claim.Claimer
@@ -53,7 +53,7 @@
 //	claim's pause  2 ms, doubling to 50 ms;     the tick is claimed again       claim.Claimer
 //	               longer after a split vote
 //
-// The packages are internal/nodes/member, internal/redis/redisnode and
+// The packages are internal/nodes/member, internal/redis/goredis and
 // schedule/internal/tick/claim. The waits of a claim also depend on its tick, so timing.go in that
 // last package derives them.
 //

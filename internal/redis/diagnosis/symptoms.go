@@ -22,9 +22,7 @@ func IsRefusal(err error) bool {
 }
 
 // IsHangUp reports whether the server, or a proxy, has closed a connection without a reason.
-func IsHangUp(err error) bool {
-	return ClosedByPeer(err) || errors.Is(err, fault.HangsUp)
-}
+func IsHangUp(err error) bool { return ClosedByPeer(err) || errors.Is(err, fault.HangsUp) }
 
 // isTLSAlert reports whether the server has sent an alert. crypto/tls exports no type for that.
 func isTLSAlert(err error) bool {
@@ -66,7 +64,8 @@ func IsUnknownGroup(err error) bool { return redisnode.ReplyText(err) == "redis:
 
 // ClosedByPeer reports whether err means that the other side closed the connection.
 func ClosedByPeer(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) ||
+		errors.Is(err, syscall.EPIPE)
 }
 
 // isOutOfFiles reports whether this process, or its machine, could not open another socket.

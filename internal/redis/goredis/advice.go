@@ -41,7 +41,7 @@ func (n *RedisNode) explain(err error) error {
 	}
 	if errors.As(err, new(*schemeError)) {
 		if n.group != nil && n.group.primary.wasNamed() && !diagnosis.IsSentinelFailure(err) {
-			return fault.Mark(fmt.Errorf("%w. %s", withoutSchemeAdvice(err), fault.AdviceGroupTLS), redisnode.ErrAdvised)
+			return advised(fmt.Errorf("%w. %s", withoutSchemeAdvice(err), fault.AdviceGroupTLS))
 		}
 		return err
 	}
@@ -69,7 +69,7 @@ func (n *RedisNode) explain(err error) error {
 	default:
 		return err
 	}
-	return fault.Mark(fmt.Errorf("%w; it has never answered. %s", err, advice), redisnode.ErrAdvised)
+	return advised(fmt.Errorf("%w; it has never answered. %s", err, advice))
 }
 
 // withTLSAdvice adds advice on TLS to explained if the group's primary has never answered, and
@@ -84,6 +84,9 @@ func (n *RedisNode) withTLSAdvice(explained, cause error) error {
 	}
 	return fmt.Errorf("%w. %s", explained, fault.AdviceGroupTLS)
 }
+
+// advised marks an error that has its advice now.
+func advised(err error) error { return fault.Mark(err, redisnode.ErrAdvised) }
 
 func isSilent(err error) bool { return isTimeout(err) || errors.Is(err, fault.Unreachable) }
 
@@ -110,7 +113,7 @@ func (n *RedisNode) explainLogin(err error) error {
 	if !hasVariable(options.Username, options.Password) || !failedLogin.MatchString(err.Error()) {
 		return err
 	}
-	return fault.Mark(fmt.Errorf("%w (%s)", err, fault.AdviceVariable), redisnode.ErrAdvised)
+	return advised(fmt.Errorf("%w (%s)", err, fault.AdviceVariable))
 }
 
 func hasVariable(user, password string) bool {

@@ -94,7 +94,9 @@ func (n *ClusterNode) Exec(ctx context.Context, batch *redisnode.Batch) error {
 var errOtherServer = errors.New("not sent: another member of the Redis Cluster has the keys now")
 
 // execAt sends the batch to one server, and starts a lookup if the route may be wrong.
-func (n *ClusterNode) execAt(ctx context.Context, server *RedisNode, batch *redisnode.Batch) (err error) {
+func (n *ClusterNode) execAt(
+	ctx context.Context, server *RedisNode, batch *redisnode.Batch,
+) (err error) {
 	batch.Server = server.addr()
 	if batch.OnlyAt == "" || batch.OnlyAt == batch.Server {
 		err = server.Exec(ctx, batch)

@@ -213,7 +213,8 @@ func (w *wire) ping(deadline time.Time) error {
 			return err
 		}
 		if bytes.ContainsRune(chunk[:n], '-') && time.Until(deadline) > redisnode.ProbeInterval {
-			_ = w.SetReadDeadline(time.Now().Add(redisnode.ProbeInterval)) // fails only on a closed socket
+			// This fails only on a closed socket.
+			_ = w.SetReadDeadline(time.Now().Add(redisnode.ProbeInterval))
 		}
 		tail = append(tail[max(0, len(tail)-len(echo)):], chunk[:n]...)
 	}

@@ -181,7 +181,8 @@ func handshakeError(err error) error {
 	var noTLS tls.RecordHeaderError
 	switch {
 	case errors.As(err, &noTLS):
-		return &schemeError{symptom: "answered without TLS", advice: fault.AdviceNoTLS, cause: fault.WrongScheme}
+		return &schemeError{symptom: "answered without TLS", advice: fault.AdviceNoTLS,
+			cause: fault.WrongScheme}
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return &schemeError{symptom: "TLS handshake timed out", advice: fault.AdviceNoTLS,
 			cause: fault.SilentHandshake}
@@ -216,5 +217,6 @@ func firstReadError(conn net.Conn, err error) error {
 		return err
 	}
 	symptom := fmt.Sprintf("closed the connection before its first reply (%v)", err)
-	return &schemeError{symptom: symptom, advice: fault.AdviceTLS + ". " + fault.AdviceProxy, cause: fault.HangsUp}
+	return &schemeError{symptom: symptom, advice: fault.AdviceTLS + ". " + fault.AdviceProxy,
+		cause: fault.HangsUp}
 }

@@ -26,7 +26,8 @@ func TestATimeoutNamesTheAnnouncedAddressOnce(t *testing.T) {
 func TestAnOpaqueErrorShowsAClosedClientButNoReply(t *testing.T) {
 	t.Parallel()
 	err := redisnode.OpaqueError{Cause: errors.Join(redis.ErrClosed, redis.Nil)}
-	if closed, reply := errors.Is(err, redis.ErrClosed), redisnode.IsErrorReply(err); !closed || reply {
+	closed, reply := errors.Is(err, redis.ErrClosed), redisnode.IsErrorReply(err)
+	if !closed || reply {
 		t.Errorf("closed: %v, an error reply: %v; want only the former", closed, reply)
 	}
 }

@@ -91,7 +91,9 @@ func TestGlobalMetricsHaveRequestsButNoChecksOfTheAddress(t *testing.T) {
 	redis.SetOTelRecorder(&names)
 	defer redis.SetOTelRecorder(nil)
 	withPipeServer(t, 3, func(s *pipeServer) {
-		probe := func(ctx context.Context, node redisnode.Node) error { return node.Exec(ctx, &redisnode.Batch{}) }
+		probe := func(ctx context.Context, node redisnode.Node) error {
+			return node.Exec(ctx, &redisnode.Batch{})
+		}
 		if err := s.node.Redial(s.t.Context(), probe); err != nil {
 			s.t.Fatal(err)
 		}

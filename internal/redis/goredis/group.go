@@ -125,7 +125,7 @@ func (g *group) explain(err error, servers *redis.Options) error {
 	}
 	switch {
 	case atSentinel && diagnosis.IsUnknownGroup(err):
-		return fault.Mark(fmt.Errorf("%w (a sentinel does not know this master_name)", err), redisnode.ErrAdvised)
+		return advised(fmt.Errorf("%w (a sentinel does not know this master_name)", err))
 	case atSentinel && refused:
 		return loginError(err, fault.SentinelLogin, g.sentinelUser, g.sentinelPassword)
 	case refused:
@@ -145,11 +145,12 @@ func (g *group) withPortAdvice(err error) error {
 	case unknownSentinel.MatchString(redisnode.ReplyText(err)):
 		err = fmt.Errorf("%w (that server is not a sentinel; %s)", err, fault.AdviceSentinelPort)
 	case g.lacksPort:
-		err = fmt.Errorf("%w (the address has no port, which means 6379; %s)", err, fault.AdviceSentinelPort)
+		err = fmt.Errorf("%w (the address has no port, which means 6379; %s)", err,
+			fault.AdviceSentinelPort)
 	default:
 		return err
 	}
-	return fault.Mark(err, redisnode.ErrAdvised)
+	return advised(err)
 }
 
 // unknownSentinel matches the reply of Redis itself to a command for a sentinel.
@@ -160,5 +161,5 @@ func loginError(err error, login fault.Cause, user, password string) error {
 	if hasVariable(user, password) {
 		err = fmt.Errorf("%w (%s)", err, fault.AdviceVariable)
 	}
-	return fault.Mark(login.Wrap(err), redisnode.ErrAdvised)
+	return advised(login.Wrap(err))
 }

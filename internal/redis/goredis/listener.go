@@ -3,7 +3,6 @@ package goredis
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -192,7 +191,8 @@ func (l *redisListener) deliver(message any) {
 			l.onEvent(redisnode.Event{Kind: redisnode.Subscribed, Channel: message.Channel})
 		}
 	case *redis.Message:
-		l.onEvent(redisnode.Event{Kind: redisnode.Published, Channel: message.Channel, Payload: message.Payload})
+		l.onEvent(redisnode.Event{Kind: redisnode.Published, Channel: message.Channel,
+			Payload: message.Payload})
 	}
 }
 
@@ -242,12 +242,10 @@ func (l *redisListener) receive(sub *redis.PubSub) (message any, err error) {
 	ctx, cancel := context.WithTimeout(l.lifetime, limit)
 	defer cancel()
 	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("the node's client panicked: %v", p)
-		}
 		if err != nil {
 			l.moves = moves
 		}
 	}()
+	defer redisnode.RecoverAsError(&err)
 	return sub.Receive(ctx)
 }

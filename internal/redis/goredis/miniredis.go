@@ -33,7 +33,8 @@ func (n *RedisNode) completeInfo(
 	}
 	pipe := conn.client.Pipeline()
 	bare := pipe.Info(ctx)
-	if _, err := conn.exec(ctx, pipe); err != nil && (!redisnode.IsErrorReply(err) || bare.Err() == nil) {
+	_, err := conn.exec(ctx, pipe)
+	if err != nil && (!redisnode.IsErrorReply(err) || bare.Err() == nil) {
 		return nil, err
 	}
 	return bare, nil

@@ -32,7 +32,8 @@ func TestNoErrorOfAChainRepeatsThePassword(t *testing.T) {
 		fmt.Errorf("sentinels: %w", errors.Join(wholeReply("BUSY now"), echo)):        "another",
 	} {
 		got := hidePassword(err, known)
-		if redisnode.IsErrorReply(got) != redisnode.IsErrorReply(err) || redisnode.ReplyCode(got) != redisnode.ReplyCode(err) {
+		if redisnode.IsErrorReply(got) != redisnode.IsErrorReply(err) ||
+			redisnode.ReplyCode(got) != redisnode.ReplyCode(err) {
 			t.Errorf("got %q, want the same kind of error as %q", got, err)
 		}
 		for ; got != nil; got = errors.Unwrap(got) {

@@ -78,7 +78,8 @@ func TestAProbeBesideAnotherDialLearnsOfTheRefusal(t *testing.T) {
 		s.locked(func() { s.password = "second" })
 		go s.call(s.within(pipeTimeout), "name")
 		time.Sleep(pipeTrip)
-		if err := s.node.Exec(s.within(pipeTimeout), &redisnode.Batch{}); !redisnode.HasCode(err, "WRONGPASS") {
+		err := s.node.Exec(s.within(pipeTimeout), &redisnode.Batch{})
+		if !redisnode.HasCode(err, "WRONGPASS") {
 			s.t.Errorf("got %v, want WRONGPASS", err)
 		}
 	})

@@ -112,9 +112,9 @@ func (w *primaryWatch) explain(err error) error {
 		err = fmt.Errorf("%w (%w)", err, redisnode.OpaqueError{Cause: withoutSchemeAdvice(dialErr)})
 	}
 	if silent && asking && dialErr == nil { // the sentinels may be the ones that are silent
-		return fault.Mark(fault.SilentSentinels.Wrap(err), redisnode.ErrAdvised)
+		return advised(fault.SilentSentinels.Wrap(err))
 	}
-	return fault.Mark(fault.PrimaryDown.Wrap(err), redisnode.ErrAdvised)
+	return advised(fault.PrimaryDown.Wrap(err))
 }
 
 // isGone reports whether err is what a stopped, frozen or unreachable server causes.

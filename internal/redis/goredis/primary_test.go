@@ -29,7 +29,8 @@ func TestOnlyAPrimaryThatTheSentinelsHaveJustNamedIsCalledDown(t *testing.T) {
 		{"stopped", refused, false, fault.ErrTimeout, fault.PrimaryDown, "connection refused"},
 		{"frozen", nil, false, fault.ErrTimeout, fault.PrimaryDown, "no answer in time"},
 		{"frozen with TLS", handshake, false, handshake, fault.PrimaryDown, "TLS handshake"},
-		{"sentinels gone too", refused, true, fault.ErrTimeout, fault.SilentSentinels, "no answer in time"},
+		{"sentinels gone too", refused, true, fault.ErrTimeout, fault.SilentSentinels,
+			"no answer in time"},
 	} {
 		var watch primaryWatch
 		dial := watch.watching(func(context.Context, string, string) (net.Conn, error) {
@@ -122,8 +123,10 @@ func TestAPrimaryThatAnswersWithTLSIsNotBlamedOnTheScheme(t *testing.T) {
 	}
 	defer node.Close()
 	node.group.primary.named("127.0.0.2:6379")
-	alert := &schemeError{symptom: "answered with TLS", advice: fault.AdviceTLS, cause: fault.WrongScheme}
-	if got, want := node.Explain(alert).Error(), "answered with TLS. "+fault.AdviceGroupTLS; got != want {
+	alert := &schemeError{symptom: "answered with TLS", advice: fault.AdviceTLS,
+		cause: fault.WrongScheme}
+	want := "answered with TLS. " + fault.AdviceGroupTLS
+	if got := node.Explain(alert).Error(); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -16,7 +16,9 @@ import (
 type serverQueries struct{ members, serverCount, replication, serverInfo *redis.StringCmd }
 
 // addQueries appends the queries that the batch requests to the commands of w.
-func (n *RedisNode) addQueries(ctx context.Context, batch *redisnode.Batch, w *wireBuffer) (q serverQueries) {
+func (n *RedisNode) addQueries(
+	ctx context.Context, batch *redisnode.Batch, w *wireBuffer,
+) (q serverQueries) {
 	add := func(args ...any) *redis.StringCmd {
 		cmd := redis.NewStringCmd(ctx, args...)
 		w.commands = append(w.commands, cmd)

@@ -29,7 +29,9 @@ func (n *ClusterNode) HasPlainAddress() bool {
 }
 
 // Redial implements Redialer.
-func (n *ClusterNode) Redial(ctx context.Context, use func(context.Context, redisnode.Node) error) error {
+func (n *ClusterNode) Redial(
+	ctx context.Context, use func(context.Context, redisnode.Node) error,
+) error {
 	return n.router.primary.Load().Redial(ctx, use)
 }
 
@@ -40,7 +42,9 @@ func (n *ClusterNode) Leave(ctx context.Context, identity string) {
 
 // Redial implements Redialer. The connection has the dialer, dial hooks, TLS settings and
 // credentials of the node's client. The other hooks of that client do not see its commands.
-func (n *RedisNode) Redial(ctx context.Context, use func(context.Context, redisnode.Node) error) error {
+func (n *RedisNode) Redial(
+	ctx context.Context, use func(context.Context, redisnode.Node) error,
+) error {
 	if n.pool != nil {
 		ctx = withoutValues{ctx}
 	}

@@ -73,7 +73,8 @@ func boundedDialer(
 		if err != nil {
 			return failedConn{fmt.Errorf("%w", err)}, nil // go-redis unwraps one layer
 		}
-		b := &boundedConn{Conn: conn, reply: replyBounds{left: redisnode.MaxPipelineReply, elements: elements},
+		b := &boundedConn{Conn: conn,
+			reply:      replyBounds{left: redisnode.MaxPipelineReply, elements: elements},
 			stopCloser: context.AfterFunc(lifetime, func() { conn.Close() })}
 		if raw, ok := conn.(syscall.Conn); ok {
 			return &boundedRawConn{boundedConn: b, raw: raw}, nil
@@ -143,7 +144,8 @@ func (c *boundedConn) Read(p []byte) (int, error) {
 		c.reply.left = redisnode.MaxPipelineReply
 	}
 	if n > 0 && !c.received && p[0] == tlsAlert {
-		c.err = &schemeError{symptom: "answered with TLS", advice: fault.AdviceTLS, cause: fault.WrongScheme}
+		c.err = &schemeError{symptom: "answered with TLS", advice: fault.AdviceTLS,
+			cause: fault.WrongScheme}
 		return 0, c.err
 	}
 	if !c.received {

@@ -147,7 +147,8 @@ func (r *router) run(l, previous *lookup, order lookupOrder) {
 	server, err := r.find(order)
 	if err != nil {
 		// Opaque: an error reply would pass for the node's reply to the caller's own command.
-		l.err = fmt.Errorf("cannot find the primary in the Redis Cluster: %w", redisnode.OpaqueError{Cause: err})
+		l.err = fmt.Errorf("cannot find the primary in the Redis Cluster: %w",
+			redisnode.OpaqueError{Cause: err})
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		l.decided = true

@@ -27,7 +27,8 @@ func Same(a, b string) bool {
 	if errA != nil || errB != nil {
 		return a == b
 	}
-	return optionsA.Network == optionsB.Network && Canonical(optionsA.Addr) == Canonical(optionsB.Addr)
+	return optionsA.Network == optionsB.Network &&
+		Canonical(optionsA.Addr) == Canonical(optionsB.Addr)
 }
 
 // Canonical normalizes a host:port address.
