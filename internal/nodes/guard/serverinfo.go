@@ -280,7 +280,8 @@ func (s *serverOwners) release(node int) {
 // nodeAt returns the name of the node with this address, or "".
 func (s *serverOwners) nodeAt(addr string) string {
 	for _, node := range s.nodes {
-		if addr != "" && s.sameAddr != nil && s.sameAddr(node.Name(), addr) {
+		isSame := node.Name() == addr || (s.sameAddr != nil && s.sameAddr(node.Name(), addr))
+		if addr != "" && isSame {
 			return node.Name()
 		}
 	}
