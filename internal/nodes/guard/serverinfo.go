@@ -36,7 +36,7 @@ func explainCluster(prefix string) error {
 	err := fmt.Errorf("%w, which needs a hash tag in the key prefix%s. Set Prefix: %q in"+
 		" redlock.Config (for the command, -prefix '%[3]s'), and list the cluster once, in Addrs or"+
 		" Redis", errCluster, redisnode.EmptyTagNote(prefix), tagged)
-	return fault.Mark(err, redisnode.ErrNeedsHashTag)
+	return fault.Mark(err, fault.ErrNeedsHashTag)
 }
 
 // serverInfo caches what a node's server reports about itself, and whether the server is
@@ -216,7 +216,8 @@ func (s *serverInfo) describe(ctx context.Context) (details redisinfo.ServerInfo
 // serverOwners ensures that each Redis server has only one vote. If several addresses lead to one
 // server, the node that was checked first owns the server until that node fails.
 type serverOwners struct {
-	nodes []redisnode.Node
+	sameAddr func(a, b string) bool // may be nil
+	nodes    []redisnode.Node
 
 	mu     sync.Mutex     // guards owners
 	owners map[string]int // from a server's run ID to the index of its node
@@ -279,7 +280,8 @@ func (s *serverOwners) release(node int) {
 // nodeAt returns the name of the node with this address, or "".
 func (s *serverOwners) nodeAt(addr string) string {
 	for _, node := range s.nodes {
-		if addr != "" && redisnode.SameAddr(node.Name(), addr) {
+		isSame := node.Name() == addr || (s.sameAddr != nil && s.sameAddr(node.Name(), addr))
+		if addr != "" && isSame {
 			return node.Name()
 		}
 	}

@@ -318,7 +318,7 @@ func sameOff(a, b []string) bool {
 	compared := func(addrs []string) []string {
 		addrs = slices.Clone(addrs)
 		for i, addr := range addrs {
-			isHiddenGroup := hideGroups && redisnode.NamesGroup(addr)
+			isHiddenGroup := hideGroups && redisnode.IsGroupName(addr)
 			if isHiddenGroup || noAddr.MatchString(addr) {
 				addrs[i] = redisnode.SentinelAddr
 			}
