@@ -27,10 +27,10 @@ func (g *Group) MinorityWaitLeft(
 }
 
 // SlowerThan returns those of the nodes whose last batch took longer than limit, or that have been
-// silent for longer.
+// silent for that long.
 func (g *Group) SlowerThan(limit time.Duration, nodes vote.Set) (slow vote.Set) {
 	for i, m := range g.members {
-		if nodes.Has(i) && max(m.lastRoundTrip(), m.silentFor()) > limit {
+		if nodes.Has(i) && (m.lastRoundTrip() > limit || m.silentFor() >= limit) {
 			slow |= 1 << i
 		}
 	}

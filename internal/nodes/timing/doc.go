@@ -24,8 +24,8 @@
 //	split vote     2 minority waits, if a node  the leading contender stops     ForSplit
 //	               has failed; the rest of the  asking
 //	               try otherwise, or if M = R
-//	stale refusal  one more minority wait       the refusal stands, and the     quorum.bid.
-//	                                            lock counts as held             confirmHeld
+//	stale refusal  one more minority wait       the refusal stands, and the     bid.Reconsider
+//	                                            lock counts as held
 //	retry pause    4 rounds for each bid        the next bid starts             RetryPause
 //	               so far; often only M/4
 //	               beside a silent node, and

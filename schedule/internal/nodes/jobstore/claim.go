@@ -10,6 +10,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/bid"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -93,7 +94,7 @@ func (*tickRider) Parse(text string) (script.Reply, any, error) {
 
 // Note notes what an answer shows of the tick. The bid has already counted the answer, which can
 // have revoked the votes of other nodes.
-func (t *tickRider) Note(p quorum.Poll, node int, answer any, failed bool) time.Duration {
+func (t *tickRider) Note(p bid.Poll, node int, answer any, failed bool) time.Duration {
 	got, _ := answer.(claimReply)
 	reply, info := got.reply, got.info
 	t.known[node] = vote.Read{}
@@ -109,7 +110,7 @@ func (t *tickRider) Note(p quorum.Poll, node int, answer any, failed bool) time.
 }
 
 // Advise lets the bid go on in spite of its verdict while the other nodes' records matter.
-func (t *tickRider) Advise(p quorum.Poll) quorum.Advice {
+func (t *tickRider) Advise(p bid.Poll) bid.Advice {
 	records, pending := t.countRecords(p)
 	switch need := t.nodes.Quorum(); vote.Decide(p.Votes) {
 	case vote.Won:
@@ -117,24 +118,24 @@ func (t *tickRider) Advise(p quorum.Poll) quorum.Advice {
 		// answers may settle whose tick it is.
 		minority := t.needsMinority(pending)
 		inDoubt := records > 0 || t.isPrunedSomewhere() || minority
-		return quorum.Advice{AwaitMinority: minority,
+		return bid.Advice{AwaitMinority: minority,
 			AwaitMore: pending > 0 && inDoubt && !t.isTickSettled()}
 	case vote.Held:
 		// The records can reach a majority only with the remaining nodes. Waiting is cheaper than
 		// another round.
-		return quorum.Advice{AwaitMore: records > 0 && records < need && records+pending >= need}
+		return bid.Advice{AwaitMore: records > 0 && records < need && records+pending >= need}
 	}
 	// A node that has refused the claim because of a tick record would refuse again.
-	return quorum.Advice{EndSplit: t.claim.YieldToRecord && records > 0}
+	return bid.Advice{EndSplit: t.claim.YieldToRecord && records > 0}
 }
 
-func (t *tickRider) End(p quorum.Poll) {
+func (t *tickRider) End(p bid.Poll) {
 	t.out = Outcome{Reads: slices.Clone(t.known), Early: t.early(p), Pause: t.pause,
 		PeriodLead: t.periodLead}
 }
 
 // dueIn returns how long a node that was asked too early needs at most to reach the tick.
-func (t *tickRider) dueIn(p quorum.Poll, node int) time.Duration {
+func (t *tickRider) dueIn(p bid.Poll, node int) time.Duration {
 	if p.Due.Has(node) {
 		return time.Millisecond
 	}
@@ -191,7 +192,7 @@ func (t *tickRider) isPrunedSomewhere() bool {
 
 // countRecords counts the nodes that reported a record of the tick, and the nodes that have not
 // answered yet.
-func (t *tickRider) countRecords(p quorum.Poll) (records, pending int) {
+func (t *tickRider) countRecords(p bid.Poll) (records, pending int) {
 	for i, known := range t.known {
 		if known.Owner != "" {
 			records++
@@ -204,7 +205,7 @@ func (t *tickRider) countRecords(p quorum.Poll) (records, pending int) {
 
 // early returns the time until the tick is due on enough nodes, if the claim lacks a majority only
 // because it is not yet due on some.
-func (t *tickRider) early(p quorum.Poll) time.Duration {
+func (t *tickRider) early(p bid.Poll) time.Duration {
 	missing := t.nodes.Quorum() - (len(p.Votes) - p.Failed.Len())
 	var waits []time.Duration
 	for i := range p.Votes {
