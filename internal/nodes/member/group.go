@@ -13,6 +13,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // An env is what all components of a group share. Its fields never change.
@@ -135,31 +136,19 @@ func (g *Group) Close(ctx context.Context) error {
 // awaitEach blocks until the channel of each member is closed, or ctx ends. After a majority of
 // healthy nodes, the others get only the rest of the minority wait.
 func (g *Group) awaitEach(ctx context.Context, channel func(*member) <-chan struct{}) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	began, healthy := time.Now(), make(chan bool, len(g.members))
-	for _, m := range g.members {
-		done := channel(m)
-		go func() {
-			select {
-			case <-done:
-			case <-ctx.Done():
-			}
-			m.mu.Lock()
-			defer m.mu.Unlock()
-			healthy <- m.breaker.failure == nil
-		}()
-	}
-	missing := g.Quorum()
-	for range g.members {
-		if !<-healthy {
-			continue
+	await := func(ctx context.Context, node int) (healthy bool) {
+		m := g.members[node]
+		select {
+		case <-channel(m):
+		case <-ctx.Done():
 		}
-		if missing--; missing == 0 {
-			took := time.Since(began)
-			if wait, limited := g.limits.ForMinority(took); limited {
-				defer time.AfterFunc(wait-took, cancel).Stop()
-			}
-		}
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return m.breaker.failure == nil
 	}
+	wait := func(_ vote.Set, took time.Duration) (time.Duration, bool) {
+		wait, limited := g.limits.ForMinority(took)
+		return wait - took, limited
+	}
+	g.Gather(ctx, Gathering{Nodes: g.All(), Call: await, Wait: wait})
 }

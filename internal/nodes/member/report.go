@@ -127,38 +127,15 @@ func askEach[T any](
 ) ([]T, vote.Set) {
 	ctx, cancel := context.WithTimeout(ctx, g.RequestTimeout())
 	defer cancel()
-	type answer struct {
-		node   int
-		result T
-		ok     bool
-	}
-	nodes &^= g.settings.Joining
-	began, answers := time.Now(), make(chan answer, len(g.members))
-	for i, m := range g.members {
-		if nodes.Has(i) {
-			go func() {
-				result, ok := ask(m, ctx)
-				answers <- answer{i, result, ok}
-			}()
-		}
-	}
-	results := make([]T, len(g.members))
-	answered := vote.Set(0)
-	missing := g.Quorum()
-	for answered != nodes && (ctx.Err() == nil || len(answers) > 0) {
-		select {
-		case a := <-answers:
-			results[a.node] = a.result
-			answered |= 1 << a.node
-			if !a.ok {
-				continue
-			}
-			if missing--; missing == 0 {
-				wait := g.surveyWait(nodes&^answered, time.Since(began))
-				defer time.AfterFunc(wait, cancel).Stop()
-			}
-		case <-ctx.Done():
-		}
+	all := make([]T, g.Len()) // a call may still write its element after Gather has returned
+	answered, _ := g.Gather(ctx, Gathering{Nodes: nodes &^ g.Joining(), Wait: g.surveyWait,
+		Detach: true, Call: func(ctx context.Context, node int) (ok bool) {
+			all[node], ok = ask(g.members[node], ctx)
+			return ok
+		}})
+	results := make([]T, g.Len())
+	for node := range answered.All() {
+		results[node] = all[node]
 	}
 	return results, answered
 }
@@ -169,14 +146,14 @@ const tripsPerSurvey = 8
 
 // surveyWait returns how much longer askEach waits for the pending nodes, if the majority has just
 // answered after took. A node that is known to be distant gets the time that it needs.
-func (g *Group) surveyWait(pending vote.Set, took time.Duration) time.Duration {
+func (g *Group) surveyWait(pending vote.Set, took time.Duration) (_ time.Duration, limited bool) {
 	wait, _ := g.limits.ForMinority(took)
 	for i, m := range g.members {
 		if timed, ok := m.node.(redisnode.RoundTripTimer); ok && pending.Has(i) {
 			wait = max(wait, tripsPerSurvey*timed.RoundTrip())
 		}
 	}
-	return wait - took
+	return wait - took, true
 }
 
 // preferContextErr returns the error of ctx if err is a timeout and ctx has ended, because the node

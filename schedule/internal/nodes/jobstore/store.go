@@ -4,11 +4,11 @@ import (
 	"context"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/internal/nodes/round"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A Store reads and writes the records of jobs on all nodes. Its methods may be called
@@ -39,45 +39,31 @@ type NodeErr = member.NodeErr
 func (s *Store) all(
 	ctx context.Context, read func(ctx context.Context, node int) error,
 ) (errs []NodeErr, err error) {
-	calls, cancel := context.WithCancel(ctx)
-	defer cancel()
-	results, done := make([]error, s.nodes.Len()), make(chan int, s.nodes.Len())
-	for i := range s.nodes.Len() {
-		go func() {
-			results[i] = read(calls, i)
-			done <- i
-		}()
-	}
-	succeeded := 0
-	stopped := s.nodes.Stopped()
-	began := time.Now()
-	for pending := s.nodes.All(); pending != 0; {
-		select {
-		case <-stopped:
-			err = member.ErrStopped
-			stopped = nil
-			cancel()
-		case i := <-done:
-			pending &^= 1 << i
-			if results[i] != nil {
-				continue
-			}
-			if succeeded++; succeeded == s.nodes.Quorum() && pending != 0 {
-				wait, limited := s.nodes.MinorityWaitLeft(pending, time.Since(began))
-				if !limited {
-					wait = s.nodes.RequestTimeout()
-				}
-				defer time.AfterFunc(clock.TimerDelay(wait), cancel).Stop()
-			}
-		}
-	}
+	results := make([]error, s.nodes.Len())
+	_, stopped := s.nodes.Gather(ctx, member.Gathering{Nodes: s.nodes.All(), Wait: s.readWait,
+		Stop: s.nodes.Stopped(), Call: func(ctx context.Context, node int) bool {
+			results[node] = read(ctx, node)
+			return results[node] == nil
+		}})
 	for i, nodeErr := range results {
 		if nodeErr != nil {
 			errs = append(errs, NodeErr{Node: i, Err: nodeErr})
 		}
 	}
-	if err == nil && succeeded < s.nodes.Quorum() {
-		err = ctx.Err()
+	switch {
+	case stopped:
+		return errs, member.ErrStopped
+	case len(results)-len(errs) < s.nodes.Quorum():
+		return errs, ctx.Err()
 	}
-	return errs, err
+	return errs, nil
+}
+
+// readWait is the minority wait of a read. It is always limited, because a read can have several
+// requests.
+func (s *Store) readWait(pending vote.Set, took time.Duration) (_ time.Duration, limited bool) {
+	if left, limited := s.nodes.MinorityWaitLeft(pending, took); limited {
+		return left, true
+	}
+	return s.nodes.RequestTimeout(), true
 }
