@@ -22,7 +22,7 @@ const (
 	shortTTL = 4 * time.Second
 	longTTL  = 12 * time.Second
 
-	// These are from internal/nodes/guard/replicaset.go.
+	// These are from internal/nodes/guard/dataset/replicaset.go.
 	replicaGrace   = 10 * time.Second // a primary votes so long without a majority of its servers
 	promotionDelay = 13 * time.Second // the extra quarantine of a node with Redis replicas
 )

@@ -4,25 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
-)
-
-// The modes of an admission. The values are arguments of admit.lua.
-const (
-	modeNormal   = ""      // start the quarantine of a dataset that has no record
-	modeRenew    = "renew" // restart the quarantine
-	modeLower    = "lower" // like modeNormal, and count only the servers that are connected
-	modeKeep     = "keep"  // like modeNormal, but a restart that kept the record starts none
-	modeUnsynced = "async" // like modeNormal, and modeKeep does not apply to the next restart
-	modeOperator = "vote"  // end the quarantine, because an operator says so
-	modeReadOnly = "see"   // read the dataset's record, and write nothing
 )
 
 var (
@@ -38,8 +27,8 @@ type infoReply struct {
 	at     clock.Reading
 	server string // the address that answered, if the node can move between servers
 
-	allConnected bool   // the node's Redis Cluster lists no other servers than those in text
-	origin       origin // of the dataset in text; see Guard.withOrigin
+	allConnected bool           // the node's Redis Cluster lists no other servers than those in text
+	origin       dataset.Origin // of the dataset in text; see Guard.withOrigin
 }
 
 // infoOf returns the reply to the INFO that ended a batch.
@@ -55,11 +44,11 @@ func infoOf(b *redisnode.Batch) infoReply {
 // second admission lowers the number in ql:node; see readMembers.
 func (g *Guard) admit(ctx context.Context, mode string, info infoReply) (refusal, err error) {
 	defer g.afterAdmission()
-	if g.settings.ReadOnly && mode != modeOperator {
-		mode = modeReadOnly
+	if g.settings.ReadOnly && mode != dataset.ModeOperator {
+		mode = dataset.ModeReadOnly
 	}
 	refusal, err = g.admitDataset(ctx, mode, info)
-	if err != nil || mode != modeNormal || !g.startMembersCheck() {
+	if err != nil || mode != dataset.ModeNormal || !g.startMembersCheck() {
 		return g.withOutlook(ctx, refusal), err
 	}
 	if info, err = g.readMembers(ctx); err != nil || !info.allConnected {
@@ -115,38 +104,44 @@ func (g *Guard) admitDataset(
 	return g.refuse(errDatasetChanged), nil
 }
 
+// admitWithoutInfo ends an admission whose INFO has failed.
+func (g *Guard) admitWithoutInfo(reply error) (refusal error) {
+	refusal = dataset.InfoRefusal(reply, redisnode.DeniesInfo(reply))
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.state.ObserveNoInfo(refusal, redisnode.IsTestServerReply(reply))
+}
+
 // checkPrimary returns a refusal if the server in state must not be admitted.
 func (g *Guard) checkPrimary(state redisinfo.Replication) (refusal error) {
-	switch {
-	case state.Role == "sentinel":
-		return errSentinel
-	case state.Role != "master":
-		return errNotPrimary
-	case state.Identity == redisinfo.NoIdentity:
-		return errNoID
-	case g.isBelowMinReplicas(state):
-		return errBelowMinReplicas
+	if refusal := dataset.CheckPrimary(state, g.info.cached().details); refusal != nil {
+		return refusal
 	}
-	return g.reachedPrimary(state)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	j := g.state.ObservePrimary(g.now(), state.Identity)
+	g.disconnect(j.Disconnect)
+	return j.Refusal
 }
 
 // admission returns the arguments for admitting the dataset in state, apart from Listed.
 func (g *Guard) admission(
 	mode string, state redisinfo.Replication, info infoReply,
 ) command.Admission {
-	if mode == modeNormal && info.allConnected {
-		mode = modeLower
-	} else if mode == modeNormal && g.settings.TrustAOF {
-		mode = g.aofMode(info.origin)
+	if mode == dataset.ModeNormal && info.allConnected {
+		mode = dataset.ModeLower
+	} else if mode == dataset.ModeNormal && g.settings.TrustAOF {
+		g.mu.Lock()
+		mode = g.state.AOFMode(info.origin)
+		g.mu.Unlock()
 	}
-	return command.Admission{Mode: mode, State: state, Process: info.origin.process,
-		TrustReplicas: g.settings.TrustReplicas, Extra: g.extraQuarantine(), Overlap: g.overlap(),
-		Evicts: g.info.cached().details.Evicts, SawOldPrimary: g.sawOldPrimary(state.Identity)}
-}
-
-// admitCall returns the one call of an admission's batch.
-func (e *env) admitCall(a command.Admission) []redisnode.Call {
-	return []redisnode.Call{{Command: e.commands.Admit(a)}}
+	server := g.info.cached().details
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return command.Admission{Mode: mode, State: state, Process: info.origin.Process,
+		TrustReplicas: g.settings.TrustReplicas, Extra: dataset.ExtraQuarantine(server),
+		Overlap: g.config.Overlap(server), Evicts: server.Evicts,
+		SawOldPrimary: g.state.SawOldPrimary(state.Identity)}
 }
 
 // sendAdmission sends an admission followed by INFO, and returns the last batch that it sent.
@@ -165,8 +160,10 @@ func (l *link) sendAdmission(
 		// OnlyAt keeps the admission from going to another server than the one that answered INFO.
 		// Suppose that a Redis Cluster moves the node's slot from server A to B after INFO. Without
 		// OnlyAt, B would store A's ID in ql:node, and every client would wait for a quarantine.
-		batch := &redisnode.Batch{WantReplication: true, OnlyAt: server, Calls: l.admitCall(a)}
-		return batch, l.Exec(ctx, batch)
+		batch := &redisnode.Batch{WantReplication: true, OnlyAt: server,
+			Calls: []redisnode.Call{{Command: l.commands.Admit(a)}}}
+		_, err := l.exec(ctx, batch)
+		return batch, err
 	}
 	batch, err := send()
 	if err != nil {
@@ -188,7 +185,7 @@ func (l *link) sendAdmission(
 // An operator may have lowered that number through another client, and INFO would not show that.
 func (g *Guard) readInfo(ctx context.Context, mode string) (info infoReply, refusal, err error) {
 	batch := redisnode.Batch{WantReplication: true}
-	wasMissing := mode == modeNormal && g.isMissingReplicas()
+	wasMissing := mode == dataset.ModeNormal && g.isStopped()
 	if wasMissing {
 		batch.Record = g.nodeKey
 	}
@@ -196,44 +193,18 @@ func (g *Guard) readInfo(ctx context.Context, mode string) (info infoReply, refu
 		return infoReply{}, nil, err
 	}
 	if wasMissing {
-		refusal = g.stillMissingReplicas(&batch)
+		seen := seenIn(&batch)
+		g.mu.Lock()
+		refusal = g.state.ObserveStop(g.now(), seen)
+		g.mu.Unlock()
 	}
 	return infoOf(&batch), refusal, nil
 }
 
-// isMissingReplicas reports whether the node's last refusal was a missingReplicasError.
-func (g *Guard) isMissingReplicas() bool {
+func (g *Guard) isStopped() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	_, missing := g.refusal.(*missingReplicasError)
-	return missing
-}
-
-// stillMissingReplicas returns a refusal if the batch shows the same dataset as before, still with
-// too few servers.
-func (g *Guard) stillMissingReplicas(batch *redisnode.Batch) (refusal error) {
-	state := redisinfo.ParseReplication(batch.Replication)
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	samePrimary := state.Role == "master" && state.Identity != "" && state.Identity == g.lastID
-	if !samePrimary {
-		return nil
-	}
-	if outdated := g.observeServers(state, batch.Servers, batch.Sent); outdated {
-		return nil
-	}
-	return g.replicas.checkMajority(batch.Sent)
-}
-
-// extraQuarantine returns how much longer than MaxTTL the quarantine lasts on a node that has or
-// had Redis replicas. This extra time covers the votes that an old primary gives after a failover.
-//
-// The result is usually promotionDelay, which assumes that an old primary stops voting after
-// replicaGrace (10 s). But a client that does not count the servers relies on Redis to stop the old
-// primary, and Redis does so only after min-replicas-max-lag. If that setting exceeds replicaGrace,
-// the difference is added.
-func (g *Guard) extraQuarantine() time.Duration {
-	return max(g.info.cached().details.Lag-replicaGrace, 0) + promotionDelay
+	return g.state.IsStopped()
 }
 
 // handleAdmission processes the node's reply to an admission.
@@ -251,131 +222,41 @@ func (g *Guard) handleAdmission(
 	case reply.Letter == script.Unconfirmed: // a flush or an admission came between the two steps
 		return g.refuse(errDatasetChanged), nil
 	case reply.Letter == script.TooFewServers:
-		replicas := reply.Servers - 1
-		missing := replicas - state.Replicas
 		g.mu.Lock()
-		g.expectedID = "" // or the next request would only learn that the dataset has changed
-		bySentinels := g.listing.id == state.Identity && g.listing.servers == reply.Servers
+		stop := g.state.ObserveTooFewServers(g.now(), state, reply.Servers)
 		g.mu.Unlock()
-		stop := g.recount.newMissingReplicasError(replicas, missing)
-		stop.bySentinels = bySentinels && !g.isCluster()
 		return g.refuse(stop), nil
-	case reply.Letter == script.Exists && mode == modeReadOnly:
+	case reply.Letter == script.Exists && mode == dataset.ModeReadOnly:
 		return g.refuse(errNeverAdmitted), nil
 	case reply.Letter == script.Exists: // a precaution: no mode that writes gets this reply
 		return errBadAdmission, nil
 	}
+	outcome := g.storeAdmission(dataset.Admission{Mode: mode, State: state, Sent: info.at,
+		Origin: info.origin, Reply: reply})
+	if outcome.Renew {
+		return g.admit(ctx, dataset.ModeRenew, info)
+	}
+	return outcome.Refusal, nil
+}
+
+// storeAdmission passes a successful admission to the state, and its outcome to the other parts.
+func (g *Guard) storeAdmission(a dataset.Admission) dataset.Outcome {
 	g.mu.Lock()
-	if mode == modeNormal && g.isOlderDataset(state.Identity, reply) &&
-		!g.isKept(info.origin, reply) {
-		g.mu.Unlock()
-		return g.admit(ctx, modeRenew, info)
-	}
 	defer g.mu.Unlock()
-	return g.storeAdmission(state, reply, mode, info), nil
-}
-
-// isOlderDataset reports whether the address now leads to another dataset, which already existed at
-// this client's last admission. Called with g.mu held.
-//
-// Suppose that the address leads to server A until 03:00, then to B, and from 04:00 to A again. A
-// has lost no data, and its quarantine is long over. But A lacks the locks that B granted at
-// 03:59:55, so A needs a new quarantine. The client recognizes this case by reply.Since: A's record
-// was created before the client's last admission on B. A server that had just restarted would have
-// a newer record.
-func (g *Guard) isOlderDataset(id string, reply script.Reply) bool {
-	return g.lastID != "" && g.lastID != id && reply.Since <= g.repliedAt
-}
-
-// isSuperseded reports whether the reply is older than an operator's admission that the guard has
-// already stored. Called with g.mu held.
-//
-// Suppose that a health check finds the node in quarantine at 03:00:00.000. At 03:00:00.001, an
-// operator's call of Admit ends the quarantine. The reply to the health check arrives last. If the
-// guard stored that reply, the client would report a quarantine although Admit has succeeded.
-func (g *Guard) isSuperseded(id string, reply script.Reply, mode string) bool {
-	age := g.repliedAt - reply.Time
-	overtaken := age >= 0 && age < time.Second
-	admittedByOperator := g.expectedID == id && g.since != 0 && g.from == 0
-	return mode == modeNormal && admittedByOperator && overtaken
-}
-
-// storeAdmission stores the reply to a successful admission. It returns a refusal if the node is
-// missing Redis replicas. Called with g.mu held.
-func (g *Guard) storeAdmission(
-	state redisinfo.Replication, reply script.Reply, mode string, info infoReply,
-) (refusal error) {
-	if g.isReplacedPrimary(state, reply) {
-		g.expectedID = ""
-		stop := g.recount.newMissingReplicasError(reply.Servers-1, reply.Servers-1-state.Replicas)
-		stop.replaced = true
-		g.refusal = stop
-		return g.refusal
+	outcome := g.state.ObserveAdmission(g.now(), a)
+	g.commands.ObserveMaxTTL(outcome.MaxTTL)
+	if !outcome.Renew && outcome.Refusal == nil {
+		g.backoff.reset()
 	}
-	g.contacted = true
-	g.off = false
-	g.limitation = limitationOf(state)
-	if !g.isSuperseded(state.Identity, reply, mode) {
-		g.storeDataset(state, reply, info)
-	}
-	if g.refusal = g.replicas.checkMajority(info.at); g.refusal != nil {
-		g.expectedID = ""
-		return g.refusal
-	}
-	g.expectedID = state.Identity
-	g.admittedAt = g.now().Mono
-	g.backoff.reset()
-	if !g.lacksMajority() {
+	if outcome.HasMajority {
 		g.recount.reset()
 	}
-	return nil
-}
-
-// storeDataset stores which dataset has replied to an admission, and when it may vote. Called with
-// g.mu held.
-func (g *Guard) storeDataset(state redisinfo.Replication, reply script.Reply, info infoReply) {
-	votesAt := g.now().Mono
-	if reply.VotesFrom != 0 {
-		votesAt += max(0, g.quarantineEnd(reply.Since, reply.VotesFrom, reply.MaxTTL)-reply.Time)
-	}
-	g.cause = g.causeOf(state, reply, info.origin)
-	r := &g.replicas
-	if g.lastID != state.Identity {
-		// The same Since under a new ID means that admit.lua has kept the record; see origin.
-		if reply.Since == g.since {
-			g.keptFrom = g.lastID
-		} else {
-			g.keptFrom = ""
-		}
-		g.previousID = state.PreviousIdentity
-		g.unsynced = !info.origin.durable
-		// The node was a single server, and this server was never promoted.
-		firstReplica := g.lastID != "" && r.servers == 0 && state.PreviousIdentity == ""
-		*r = replicaSet{recount: r.recount, trusted: r.trusted, votesAt: votesAt,
-			firstReplica: firstReplica}
-	}
-	// For one dataset, r.votesAt never moves later, because checkHeldKeys voids all renewals before
-	// that time. Suppose that a primary has voted since 02:00, and that a clock step restarts its
-	// quarantine at 03:00. No failover has happened, so a key on the primary still proves that the
-	// lock is held. If r.votesAt moved to the end of the new quarantine, the renewals of held locks
-	// would be voided needlessly.
-	r.votesAt = min(r.votesAt, votesAt)
-	r.servers = reply.Servers
-	g.observeServers(state, "", info.at)
-	g.repliedAt = reply.Time
-	g.lastID = state.Identity
-	g.process = info.origin.process
-	g.since = reply.Since
-	g.from = reply.VotesFrom
-	g.maxTTL = reply.MaxTTL
-	g.commands.ObserveMaxTTL(reply.MaxTTL)
+	return outcome
 }
 
 // refuse stores and returns the reason why the node does not vote.
 func (g *Guard) refuse(refusal error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.refusal = refusal
-	g.contacted = true
-	return refusal
+	return g.state.Refuse(refusal)
 }

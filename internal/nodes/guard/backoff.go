@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 )
 
 const (
@@ -52,7 +54,7 @@ type backoff struct {
 // and even a refusal then tells the caller what the node has stored about the job.
 type quarantineBackoff struct {
 	keys     map[string]bool
-	reported Quarantine
+	reported dataset.Quarantine
 	at       time.Duration // the node reported it then or later, by the local monotonic clock
 	until    time.Duration
 }
@@ -119,8 +121,8 @@ func (b *backoff) updateAfterWrites(refusal error) {
 
 // addQuarantined records that the node refused a key because of its quarantine. The argument at is
 // the time when the request was sent, by the local monotonic clock.
-func (b *backoff) addQuarantined(key string, reported Quarantine, at time.Duration) {
-	votesAt := at + reported.left + b.maxTTLExcess(reported.maxTTL)
+func (b *backoff) addQuarantined(key string, reported dataset.Quarantine, at time.Duration) {
+	votesAt := at + b.config.Left(reported)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	q := &b.quarantine
@@ -157,8 +159,7 @@ func (b *backoff) keyErr(key string) error {
 		return nil
 	}
 	const refused = true
-	current := Quarantine{left: q.reported.left - (now - q.at), maxTTL: q.reported.maxTTL}
-	return b.quarantineErr(current, refused)
+	return b.config.CheckQuarantine(q.reported.After(now-q.at), refused)
 }
 
 // anyErr returns the refusal of any running backoff, or nil. The health check uses that refusal

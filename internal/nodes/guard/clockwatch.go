@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -21,7 +22,7 @@ import (
 // If most nodes seem to have stepped together, the client's own clock may have been paused, as
 // while a machine is suspended. So it starts no quarantine, which would stop all other clients. It
 // shortens the validity of its locks by the time that its clock may have missed. The nodes' clocks
-// may also really have jumped, so it waits before it takes another lock; see jump.
+// may also really have jumped, so it waits before it takes another lock; see dataset.Jump.
 //
 // A client needs a sample from before a step and a sample from after it. So a new client notices no
 // earlier step, and any other client notices a step only when it next contacts the node.
@@ -136,7 +137,7 @@ func (w *clockWatch) attributeToNode(g *Guard, step time.Duration) {
 	defer cancel()
 	if _, off := g.expected(); !off {
 		// If this fails, only this client ignores the node's votes.
-		_, _ = g.admit(ctx, modeRenew, infoReply{})
+		_, _ = g.admit(ctx, dataset.ModeRenew, infoReply{})
 	}
 	if report := w.settings.OnHealthChange; report != nil {
 		report(g.index, fmt.Errorf("%w by %v; not ready for %v",
@@ -145,7 +146,7 @@ func (w *clockWatch) attributeToNode(g *Guard, step time.Duration) {
 }
 
 // awaitHolders keeps this client from counting any node while a jump can give a lock two holders.
-func (w *clockWatch) awaitHolders(j jump) {
+func (w *clockWatch) awaitHolders(j dataset.Jump) {
 	for _, g := range w.guards {
 		g.clock.addJump(j)
 	}

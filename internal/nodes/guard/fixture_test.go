@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/nodes/timing"
 	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
@@ -240,7 +241,7 @@ func wantText(t *testing.T, err error, want string) {
 
 func wantQuarantine(t *testing.T, err error) {
 	t.Helper()
-	if !errors.As(err, new(*guard.WaitError)) {
+	if !errors.As(err, new(*dataset.WaitError)) {
 		t.Errorf("got %v, want a quarantine", err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/nodes/timing"
 	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
@@ -14,6 +15,7 @@ import (
 // An env is what all components of a group share. Its fields never change.
 type env struct {
 	settings Settings
+	config   dataset.Config // the settings that the rules depend on
 	limits   timing.Limits
 	commands *command.Builder
 	nodeKey  string          // of the restart guard's record
@@ -42,6 +44,9 @@ func NewGroup(
 	g := &Group{servers: serverOwners{nodes: nodes}, env: &env{settings: settings,
 		limits: settings.Limits, commands: commands, nodeKey: commands.Keys.Node(),
 		stopped: stopped}}
+	g.config = dataset.Config{Guard: settings.Guard, TrustReplicas: settings.TrustReplicas,
+		TrustAOF: settings.TrustAOF, ReadOnly: settings.ReadOnly, Prefix: settings.Prefix,
+		MaxTTL: settings.MaxTTL, LargestMaxTTL: commands.LargestMaxTTL}
 	for i, node := range nodes {
 		g.guards = append(g.guards, newGuard(g, node, i))
 	}

@@ -4,35 +4,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
+	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
-// A Guard is the restart guard of one node. Its methods may be called concurrently.
-//
-// A node that lost its data must not grant a lock that another client still holds. Suppose that two
-// of three nodes grant a lock at 03:00:00, for 10 s. One of the two restarts empty at 03:00:02.
-// Together with the third node, it could now grant the same lock again. So, with a MaxTTL of 10 s,
-// the restarted node does not vote before 03:00:12.
-//
-// Each dataset has a replication ID, master_replid. The node's key ql:node records which ID the
-// data belongs to, and when the dataset may start to vote. A batch with guarded calls passes the
-// expected ID to the scripts, so that a node that may not vote sets no key. The batch ends with
-// INFO replication on the same connection. An ID is never reused. So if INFO shows the expected ID
-// at the end, every call before it ran on that dataset.
-//
-// If a server shows no master_replid, the guard uses the run ID instead. A server that shows
-// neither ID, or denies INFO, does not vote; see unsafe.go.
-//
-// The guard has these limits:
-//
-//   - With a run ID, the guard does not notice that a Redis replica was promoted while its primary
-//     still serves. Nor does it notice a failover and failback that no client saw.
-//   - With a run ID that survives restarts, the guard also does not notice stale data after a
-//     restart or failover.
-//   - If an address leads from server A to B and back, A lacks the locks that B granted. Only a
-//     client that saw B notices that; see isOlderDataset.
+// A Guard is the restart guard of one node. It sends the requests that its dataset.State needs, and
+// passes the replies on. Its methods may be called concurrently.
 type Guard struct {
 	*link
 	index    int
@@ -42,8 +21,9 @@ type Guard struct {
 	notifier *notifier
 	keyHook  keyHook
 
-	mu sync.Mutex // guards guardState
-	guardState
+	mu     sync.Mutex // guards the fields below
+	state  *dataset.State
+	server string // the address that replied to the last admission, if the node can move
 }
 
 func newGuard(group *Group, node redisnode.Node, index int) *Guard {
@@ -55,45 +35,16 @@ func newGuard(group *Group, node redisnode.Node, index int) *Guard {
 		notifier: g.notifier}
 	g.backoff = &backoff{env: env, info: g.info}
 	g.recount = &recount{env: env, node: node, info: g.info}
-	g.replicas = g.newReplicaSet()
-	g.off = !env.settings.Guard
+	g.state = dataset.New(&env.config, world{g})
 	return g
 }
 
-// guardState is what the guard knows about the node's dataset.
-type guardState struct {
-	off        bool   // disabled, or the node is a test server
-	contacted  bool   // a first handshake has completed
-	expectedID string // "" if a handshake is needed
-	refusal    error  // why the node does not vote, other than a quarantine
-	limitation string // the warning about an ID other than master_replid
-	unsynced   bool   // the server's file may lack writes; see observeSync
-	replicas   replicaSet
-	address    addressWatch
-	reported   reportedDataset
-	membersAt  clock.Reading // when CLUSTER NODES was last sent
-	changedAt  clock.Reading // when the primary was first reached, or last lost a Redis replica
-	admittedAt time.Duration // of the last admission, by the local monotonic clock
+// A world is the dataset.World of a guard.
+type world struct{ g *Guard }
 
-	reportedReplicas reportedReplicas
-
-	listing    listing // the last one
-	sawReplica bool    // the node has had a Redis replica; see forgetRemovedReplicas
-	sawCount   bool    // ql:node has counted one
-
-	cause fault.QuarantineCause // of the dataset's last quarantine; see causeOf
-
-	// The node's reply to the last admission. Times are by the node's clock.
-	server     string        // the address that replied, if the node can move between servers
-	lastID     string        // the dataset that replied; unlike expectedID, it is never cleared
-	keptFrom   string        // its previous ID, if the data and the record are the same
-	previousID string        // the ID of the primary that it replaced, if it was promoted
-	process    string        // see origin
-	repliedAt  time.Duration // when it replied
-	since      time.Duration // when the dataset was first admitted
-	from       time.Duration // when it may vote; 0 with since set means an operator admitted it
-	maxTTL     time.Duration // the largest MaxTTL that the node has seen among its clients
-}
+func (w world) Server() redisinfo.ServerInfo { return w.g.info.cached().details }
+func (w world) Recount() dataset.Recount     { return w.g.recount.current() }
+func (w world) HasPlainAddress() bool        { return w.g.recount.isPossible() }
 
 var (
 	errDatasetChanged = fault.ErrRestarted
@@ -104,5 +55,15 @@ var (
 func (g *Guard) expected() (id string, off bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.expectedID, g.off
+	return g.state.Expected()
+}
+
+// seenIn returns what the INFO at the end of a batch has shown.
+func seenIn(b *redisnode.Batch) dataset.Seen {
+	seen := dataset.Seen{Replication: redisinfo.ParseReplication(b.Replication), Record: b.Servers,
+		Sent: b.Sent}
+	if err := b.ReplicationErr; err != nil {
+		seen.Err = dataset.InfoRefusal(err, redisnode.DeniesInfo(err))
+	}
+	return seen
 }

@@ -1,6 +1,10 @@
 package guard
 
-import "context"
+import (
+	"context"
+
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
+)
 
 // Most functions of the handshake return two errors. The result refusal says why the node does not
 // vote. The result err says that the node could not be reached.
@@ -18,14 +22,14 @@ func (g *Guard) Handshake(ctx context.Context) (refusal, err error) {
 	if id, off := g.expected(); id != "" || off {
 		return nil, nil
 	}
-	return g.admit(ctx, modeNormal, info)
+	return g.admit(ctx, dataset.ModeNormal, info)
 }
 
 // FullHandshake is like Handshake, but always runs an admission, because the dataset may have
 // changed unnoticed. It also probes for a key hook, so that a health check shows one before any
 // vote.
 func (g *Guard) FullHandshake(ctx context.Context) (refusal, err error) {
-	if refusal, err = g.fullHandshake(ctx, modeNormal); refusal != nil || err != nil {
+	if refusal, err = g.fullHandshake(ctx, dataset.ModeNormal); refusal != nil || err != nil {
 		return refusal, err
 	}
 	return g.probeKeyHook(ctx)
@@ -33,12 +37,12 @@ func (g *Guard) FullHandshake(ctx context.Context) (refusal, err error) {
 
 // EndQuarantine is like FullHandshake, and lets the node vote at once because an operator says so.
 func (g *Guard) EndQuarantine(ctx context.Context) (refusal, err error) {
-	return g.fullHandshake(ctx, modeOperator)
+	return g.fullHandshake(ctx, dataset.ModeOperator)
 }
 
 // RestartQuarantine is like FullHandshake, and treats the node as if it had just restarted.
 func (g *Guard) RestartQuarantine(ctx context.Context) (refusal, err error) {
-	return g.fullHandshake(ctx, modeRenew)
+	return g.fullHandshake(ctx, dataset.ModeRenew)
 }
 
 func (g *Guard) fullHandshake(ctx context.Context, mode string) (refusal, err error) {
@@ -65,7 +69,10 @@ func (g *Guard) describe(ctx context.Context) (info infoReply, refusal, err erro
 // describeAgain reads the server information, whatever is cached.
 func (g *Guard) describeAgain(ctx context.Context) (info infoReply, refusal, err error) {
 	if info, refusal, err = g.info.refresh(ctx); err == nil {
-		g.observeSync(g.info.cached().details)
+		details := g.info.cached().details
+		g.mu.Lock()
+		g.state.ObserveSync(details)
+		g.mu.Unlock()
 		g.logWarnings()
 	}
 	if refusal != nil && !g.info.mayBeInFailover() {
@@ -85,7 +92,7 @@ func (g *Guard) ForgetDataset() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.Reconnected()
-	g.expectedID = ""
+	g.state.Forget()
 }
 
 // ForgetInfo makes the next handshake read the server's information again.

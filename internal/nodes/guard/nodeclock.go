@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -20,7 +21,7 @@ type nodeClock struct {
 	step       time.Duration // the last step, unless it was attributed to the local clock
 	stepAt     clock.Reading // when the step was detected
 	beforeStep time.Duration // the time of the sample before that, by the local monotonic clock
-	jump       jump          // of all jumps of most nodes, the one with the longest wait
+	jump       dataset.Jump  // of all jumps of most nodes, the one with the longest wait
 }
 
 // sample reads the node's time from the first reply in the batch that contains a time. It returns
@@ -95,21 +96,21 @@ func (c *nodeClock) stepLeft(now clock.Reading) time.Duration {
 	return max(0, c.commands.LargestMaxTTL()-now.Since(c.stepAt))
 }
 
-func (c *nodeClock) jumpLeft(j jump, now clock.Reading) time.Duration {
-	return j.waitLeft(now, c.settings.DriftFactor, c.commands.LargestMaxTTL())
+func (c *nodeClock) jumpLeft(j dataset.Jump, now clock.Reading) time.Duration {
+	return j.WaitLeft(now, c.settings.DriftFactor, c.commands.LargestMaxTTL())
 }
 
 // asJump describes the node's last step as one that most nodes have shown.
-func (c *nodeClock) asJump(wallShift, limit time.Duration) jump {
+func (c *nodeClock) asJump(wallShift, limit time.Duration) dataset.Jump {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	slew := float64(c.stepAt.Mono-c.beforeStep) * vote.SlewRate(c.settings.DriftFactor)
-	return jump{step: c.step, slew: time.Duration(slew), limit: limit,
-		from: clock.Reading{Mono: c.stepAt.Mono, Wall: c.stepAt.Wall - wallShift}}
+	return dataset.Jump{Step: c.step, Slew: time.Duration(slew), Limit: limit,
+		From: clock.Reading{Mono: c.stepAt.Mono, Wall: c.stepAt.Wall - wallShift}}
 }
 
 // addJump starts the wait after a jump, unless the wait after an earlier one ends later.
-func (c *nodeClock) addJump(j jump) {
+func (c *nodeClock) addJump(j dataset.Jump) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if now := c.now(); c.jumpLeft(j, now) > c.jumpLeft(c.jump, now) {
@@ -119,7 +120,7 @@ func (c *nodeClock) addJump(j jump) {
 
 // stepError returns the refusal of a node whose clock was stepped.
 func (c *nodeClock) stepError() error {
-	return &WaitError{Left: c.quarantineLeft(c.now()), Stepped: true}
+	return &dataset.WaitError{Left: c.quarantineLeft(c.now()), Stepped: true}
 }
 
 // lastStep returns the size of the node's last clock step, and when it was detected.

@@ -5,19 +5,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // Warnings about a node that votes. Each follows the word "node" in the log.
 const (
-	warnTestServer = "is a test server, so the restart guard is off: if it restarts while a lock is" +
-		" held, two clients may hold that lock"
-	warnRunID = "reports no master_replid in INFO, so the restart guard uses run_id and cannot" +
-		" count Redis replicas: if a replica is promoted while its primary still serves clients," +
-		" two clients may hold a lock"
 	warnEvicted = "has evicted keys: a job may lose its history, and ticks may be reported as" +
 		" lost. Give it more memory, or use noeviction"
 	warnDragonfly = "is Dragonfly, which is not supported: its replication lag is not in" +
@@ -27,14 +22,6 @@ const (
 		" quorumlock cannot read them in this version of go-redis. If a DialHook chooses the" +
 		" server, move that choice to Options.Dialer, or upgrade quorumlock"
 )
-
-// limitationOf returns the warning for this kind of dataset ID, or "" for master_replid.
-func limitationOf(state redisinfo.Replication) string {
-	if state.NoReplID {
-		return warnRunID
-	}
-	return ""
-}
 
 // serverWarnings returns the warnings about a node's server, such as an unsafe maxmemory-policy.
 // infoErr is the error of the INFO command, if any.
@@ -73,26 +60,6 @@ type notifier struct {
 	mu      sync.Mutex      // guards the fields below
 	current []string        // see replaceWarnings
 	once    map[string]bool // see warnOnce
-}
-
-// A reportedDataset is the dataset that was last passed to Settings.OnHandshake.
-type reportedDataset struct {
-	reported bool
-	since    time.Duration // when it was first admitted, by the node's clock
-	votesAt  time.Duration // by the local monotonic clock
-}
-
-// maxTTLWarning returns a warning if a node has recorded a larger MaxTTL than this client's. The
-// recorded value lengthens the quarantine, which protects the other client's locks. But if the
-// nodes lose their data, they lose that value too, and this client would start too short a
-// quarantine.
-func maxTTLWarning(settings *Settings, recorded time.Duration) string {
-	if settings.ReadOnly || recorded-settings.MaxTTL < time.Millisecond { // the node rounds up
-		return ""
-	}
-	return fmt.Sprintf("has or had a client with MaxTTL %v, and this client has %v: if the nodes"+
-		" lose their data, two clients may hold a lock. Use the same MaxTTL everywhere. To lower"+
-		" the node's value, see docs/redis.md#ending-a-quarantine", recorded, settings.MaxTTL)
 }
 
 // replaceWarnings stores the node's current warnings, and returns those that are new.
@@ -155,63 +122,61 @@ func (n *notifier) warn(text string) {
 	}
 }
 
-// afterAdmission passes the outcome of an admission to the callbacks in Settings. If the node has a
-// refusal, afterAdmission reports the refusal. Otherwise it calls OnHandshake after the first
-// handshake, and again when it finds that the node has a new dataset and is in quarantine.
-//
-// After OnHandshake has reported a quarantine, it is not called again before the end that it has
-// reported. Suppose that a node restarts at 03:00:00, 03:00:03 and 03:00:06, with a MaxTTL of 10 s.
-// The first restart is reported at once, with a quarantine until 03:00:10. The other two restarts
-// cause no call when they happen. An admission at 03:00:10 finds the node in quarantine until
-// 03:00:16, and makes the second call.
+// afterAdmission passes the outcome of an admission to the callbacks in Settings: the node's
+// refusal if it has one, and otherwise the handshake if that is due.
 func (g *Guard) afterAdmission() {
 	defer g.logWarnings()
 	defer g.reportReplicaCount()
 	now, report := g.now(), g.settings.OnHandshake
 	g.mu.Lock()
-	if refusal := g.refusal; refusal != nil && (g.contacted || redisnode.IsErrorReply(refusal)) {
+	status := g.state.Status()
+	if err := status.Refusal; err != nil && (status.Contacted || redisnode.IsErrorReply(err)) {
 		g.mu.Unlock()
-		if stop, ok := refusal.(*missingReplicasError); ok {
-			g.reportStop(stop)
-		} else {
-			g.notifier.warnOfRefusal(refusal)
-		}
+		g.reportRefusal(err)
 		return
 	}
 	defer g.ReportCheck(nil)
-	left := max(0, g.quarantineEnd(g.since, g.from, g.maxTTL)-g.repliedAt)
-	if g.off || g.from == 0 { // there is no guard, or an operator admitted the node
-		left = 0
+	left, first, due := g.state.ReportHandshake(now, g.clock.quarantineLeft(now) > 0)
+	g.mu.Unlock()
+	if due && report != nil {
+		report(g.index, left, first)
 	}
-	first := !g.reported.reported
-	inNewQuarantine := left > 0 && g.since != g.reported.since
-	reportedHasEnded := now.Mono >= g.reported.votesAt
-	lostData := inNewQuarantine && reportedHasEnded &&
-		g.clock.quarantineLeft(now) == 0 // a clock step is reported by the clock watch
-	due := g.contacted && (first || lostData)
-	if !due || report == nil {
-		g.mu.Unlock()
+}
+
+// reportRefusal reports why an admission has failed, if that is due.
+func (g *Guard) reportRefusal(refusal error) {
+	stop, ok := refusal.(*dataset.MissingReplicasError)
+	if !ok {
+		g.notifier.warnOfRefusal(refusal)
 		return
 	}
-	g.reported = reportedDataset{reported: true, since: g.since, votesAt: now.Mono + left}
+	g.mu.Lock()
+	due := g.state.ReportStop(g.now(), stop)
 	g.mu.Unlock()
-	report(g.notifier.node, left, first)
+	switch {
+	case !due:
+	case g.settings.OnMissingReplicas != nil:
+		g.settings.OnMissingReplicas(g.index, stop.ReplicaWait(), stop)
+	default:
+		g.notifier.warn(stop.Error())
+	}
+}
+
+// reportReplicaCount reports the node's recorded number of Redis replicas, if that is due.
+func (g *Guard) reportReplicaCount() {
+	g.mu.Lock()
+	before, now, due := g.state.ReportReplicaCount()
+	g.mu.Unlock()
+	if due && g.settings.OnReplicaCount != nil {
+		g.settings.OnReplicaCount(g.index, before, now)
+	}
 }
 
 // warnings returns the node's current warnings. Called with g.mu held.
 func (g *Guard) warnings() []string {
-	settings, server := &g.settings, g.info.cached()
-	all := append(slices.Clone(server.warnings), g.limitation, g.failoverWarning(),
-		maxTTLWarning(settings, g.maxTTL))
-	if g.lastID != "" && server.details.Role == "master" { // else it has other warnings
-		details := server.backups.withoutBackups(server.details)
-		details.Replicas = max(details.Replicas, g.replicas.connected) // a vote may have seen it first
-		all = append(all, aofWarning(settings, details, g.replicas.servers > 0))
-	}
-	if all = slices.DeleteFunc(all, func(w string) bool { return w == "" }); len(all) == 0 {
-		return nil
-	}
-	return all
+	server := g.info.cached()
+	details := server.backups.withoutBackups(server.details)
+	return slices.Concat(server.warnings, g.state.Warnings(g.now(), details))
 }
 
 // logWarnings logs each warning once when it appears, and again if it ends and comes back.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
@@ -44,7 +45,7 @@ func (g *Guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) err
 	if changed { // it may even be another server
 		refusal, err = g.Handshake(ctx)
 	} else {
-		refusal, err = g.admit(ctx, modeNormal, infoOf(batch))
+		refusal, err = g.admit(ctx, dataset.ModeNormal, infoOf(batch))
 	}
 	if err != nil {
 		return err
@@ -63,6 +64,12 @@ func (g *Guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) err
 		return nil // the calls keep their replies, which are not votes
 	}
 	return g.retryCalls(ctx, batch, retry, id)
+}
+
+func (g *Guard) wasKeptFrom(id string) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.state.WasKeptFrom(id)
 }
 
 // retryCalls executes some calls of a batch again, on the dataset with this ID.
@@ -86,7 +93,7 @@ func (g *Guard) retryCalls(
 			batch.Calls[i] = subset.Calls[k]
 		}
 	}
-	// Either reply may be the only one that shows a clock step; see link.Exec.
+	// Either reply may be the only one that shows a clock step; see link.exec.
 	batch.Stepped = batch.Stepped || subset.Stepped
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
@@ -35,10 +36,10 @@ var ErrNotContacted = fault.Mark(errors.New("has not answered yet"), fault.ErrNo
 // is none, it uses writeErr, which is the node's error reply to the last trial write, or nil.
 func (g *Guard) CachedReport(writeErr error) NodeReport {
 	g.mu.Lock()
-	server := g.info.cached()
-	contacted := server.known && (g.contacted || g.off)
-	refusal := cmp.Or(server.refusal, g.refusal, writeErr)
-	if !g.contacted { // no admission has reported the cause
+	server, status := g.info.cached(), g.state.Status()
+	contacted := server.known && (status.Contacted || status.Off)
+	refusal := cmp.Or(server.refusal, status.Refusal, writeErr)
+	if !status.Contacted { // no admission has reported the cause
 		refusal = cmp.Or(refusal, server.infoErr)
 	}
 	g.mu.Unlock()
@@ -52,20 +53,19 @@ func (g *Guard) CachedReport(writeErr error) NodeReport {
 func (g *Guard) Report(refusal error) NodeReport {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	r, now := NodeReport{Reachable: true}, g.now()
+	r, now, status := NodeReport{Reachable: true}, g.now(), g.state.Status()
 	r.ServerInfo = g.info.cached().details
 	r.Warnings = g.warnings()
-	r.GuardOff = g.off
+	r.GuardOff = status.Off
 	r.Err = cmp.Or(refusal, g.keyHook.refusal())
-	r.MaxTTL = g.maxTTL
-	r.StopsAfterFailover = g.replicas.stopsAfterFailover() || hasNoSpare(r.ServerInfo)
+	r.MaxTTL = status.MaxTTL
+	r.StopsAfterFailover = status.StopsAfterFailover || hasNoSpare(r.ServerInfo)
 	r.Server = g.lastServer()
 	r.Offset, _ = g.clock.offset(now)
-	if !g.off && g.from != 0 {
-		end := g.quarantineEnd(g.since, g.from, g.maxTTL)
+	if end := status.VotesFrom; end != 0 {
 		r.VotesFrom = time.Unix(0, int64(end))
 		if left := end - (now.Wall + r.Offset); left > 0 && r.Err == nil {
-			r.Err = g.newWaitError(left).causedBy(g.cause)
+			r.Err = g.config.NewWaitError(left, status.Cause)
 		}
 	}
 	refuses := r.GoodReplicas < r.MinReplicas && !redisinfo.IgnoresMinReplicas(r.ServerInfo)
@@ -76,9 +76,20 @@ func (g *Guard) Report(refusal error) NodeReport {
 		r.Err = fault.Mark(r.Err, fault.ErrMinReplicas)
 	}
 	if left := g.clock.quarantineLeft(now); r.Err == nil && left > 0 {
-		r.Err = &WaitError{Left: left, Stepped: true}
+		r.Err = &dataset.WaitError{Left: left, Stepped: true}
 	}
 	return r
+}
+
+// hasNoSpare reports whether min-replicas-to-write would stop the node after a failover. With two
+// servers and a setting of 1, the promoted server has no Redis replica, and refuses every write.
+//
+// hasNoSpare uses Redis's own count of replicas, because a client with DisableRestartGuard does not
+// count them.
+func hasNoSpare(server redisinfo.ServerInfo) bool {
+	// An ordinary node has a setting of 0 and no Redis replicas, and would pass the second
+	// comparison.
+	return server.MinReplicas > 0 && server.GoodReplicas <= server.MinReplicas
 }
 
 // lastServer returns the address of the server that has the node's dataset. Only a
@@ -89,7 +100,7 @@ func (g *Guard) Report(refusal error) NodeReport {
 // admission can reach that member while the cached server information still has the old address.
 func (g *Guard) lastServer() string {
 	server := g.info.cached()
-	if g.server != "" && !g.off && server.refusal == nil {
+	if _, off := g.state.Expected(); g.server != "" && !off && server.refusal == nil {
 		return g.server
 	}
 	return server.details.Server
@@ -108,5 +119,5 @@ func (g *Guard) FailureReport(err error) NodeReport {
 func (g *Guard) WasAdmitted() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.lastID != "" && !g.off
+	return g.state.WasAdmitted()
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
@@ -53,7 +55,7 @@ func (g *Guard) checkMigration(ctx context.Context, batch *redisnode.Batch) erro
 			return nil
 		}
 		// A refusal means that ql:node has moved too, and a server without it is new anyway.
-		_, err := g.admit(ctx, modeRenew, infoOf(batch))
+		_, err := g.admit(ctx, dataset.ModeRenew, infoOf(batch))
 		return err
 	}
 	return nil
@@ -110,46 +112,35 @@ func (g *Guard) execGuarded(ctx context.Context, batch *redisnode.Batch, id stri
 		return g.execSkippingVotes(ctx, batch, refusal)
 	}
 	g.requestInfo(batch, id)
-	if err := g.Exec(ctx, batch); err != nil {
+	now, err := g.execWithSpares(ctx, batch)
+	if err != nil {
 		return err
 	}
 	g.checkKeyHook(batch)
-	refusal, outdated := g.checkReplication(batch, id)
-	// If the number of servers in ql:node is outdated, an admission must update it before the vote
-	// counts. Suppose that this primary gets its first Redis replica at 03:00:00, and that the
-	// replica is cut off and promoted at 03:00:02. If ql:node did not record two servers, other
-	// clients would take this primary for a single server, and both primaries would vote.
-	//
+	j := g.judgeVotes(now, batch, id)
+	refusal = j.Refusal
 	// An admission is also needed if an operator has ended the quarantine; see votedEarly.
-	if outdated || (refusal == nil && g.votedEarly(batch)) {
+	if j.Admit || (refusal == nil && g.votedEarly(batch)) {
 		if refusal, err = g.admitFor(ctx, batch); err != nil {
 			return err
 		}
+		now = g.now()
 	}
 	if refusal != nil {
 		voidVotes(batch, refusal)
 	}
-	return g.checkHeldKeys(ctx, batch)
+	return g.checkHeldKeys(ctx, now, batch)
 }
 
-// admitFor runs an admission that decides whether the replies of a batch count. Even after a
-// successful admission, it returns a refusal if the admission and the batch reached different
-// datasets.
-//
-// Suppose that a primary is cut off from its Redis replica, but still grants a lock. The admission
-// that follows reaches the promoted replica, and succeeds. That success says nothing about the old
-// primary. Counting the old primary's vote would give the lock a second holder.
+// admitFor runs an admission that decides whether the replies of a batch count.
 func (g *Guard) admitFor(ctx context.Context, batch *redisnode.Batch) (refusal, err error) {
-	if refusal, err = g.admit(ctx, modeNormal, infoOf(batch)); refusal != nil || err != nil {
+	if refusal, err = g.admit(ctx, dataset.ModeNormal, infoOf(batch)); refusal != nil || err != nil {
 		return refusal, err
 	}
 	id := redisinfo.ParseReplication(batch.Replication).Identity
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if id != "" && id != g.lastID && !g.off {
-		return errDatasetChanged, nil
-	}
-	return nil, nil
+	return g.state.CheckAdmitted(id), nil
 }
 
 // requestInfo makes a batch expect the dataset with this ID. The batch then also reads the node's
@@ -162,35 +153,16 @@ func (g *Guard) requestInfo(batch *redisnode.Batch, id string) {
 	}
 }
 
-// checkReplication checks the reply to the INFO that ended a batch. The argument id is the ID of
-// the expected dataset. If the reply shows a reason why the node may not vote, that reason is the
-// result refusal. checkReplication also sets g.refusal to that reason, or to nil. The result
-// outdated is true if the number of servers in ql:node must be updated.
-func (g *Guard) checkReplication(
-	batch *redisnode.Batch, id string,
-) (refusal error, outdated bool) {
-	state := redisinfo.ParseReplication(batch.Replication)
+// judgeVotes passes the INFO of a batch that expected the dataset with this ID to the state.
+func (g *Guard) judgeVotes(now clock.Reading, batch *redisnode.Batch, id string) dataset.Judgment {
+	seen := seenIn(batch)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	switch {
-	case batch.ReplicationErr != nil:
-		refusal = infoRefusal(batch.ReplicationErr)
-	case state.Role != "master":
-		refusal = errNotPrimary
-	case state.Identity != id: // a restored snapshot has the old ID in ql:node, so the script voted
-		refusal = errDatasetChanged
-	case g.address.hasLeft(id): // the batch or its admission was in flight during the check
-		refusal = errAddressLeft
-	default:
-		outdated = g.observeReplicas(state, batch)
-		refusal = g.replicas.checkMajority(batch.Sent)
-	}
-	g.refusal = refusal
-	if refusal != nil {
-		g.expectedID = ""
+	j := g.state.ObserveVotes(now, seen, id)
+	if j.Refusal != nil {
 		g.info.invalidate()
 	}
-	return refusal, outdated
+	return j
 }
 
 // votedEarly reports whether the node voted although this client believes it to be in quarantine.
@@ -206,9 +178,8 @@ func (g *Guard) checkReplication(
 // because its script succeeds during a quarantine too.
 func (g *Guard) votedEarly(batch *redisnode.Batch) bool {
 	g.mu.Lock()
-	err := g.replicas.checkHeldKeys(batch.Sent)
+	quarantined := g.state.HeldKeysWait(batch.Sent) > 0
 	g.mu.Unlock()
-	_, quarantined := err.(*WaitError)
 	return quarantined && slices.ContainsFunc(batch.Calls, func(c redisnode.Call) bool {
 		return c.Guarded && succeeded(&c)
 	})
@@ -251,18 +222,16 @@ func (g *Guard) execSkippingVotes(
 // held key, such as the reply to an extend.
 func (g *Guard) execUnguarded(ctx context.Context, batch *redisnode.Batch) error {
 	g.mu.Lock()
-	// A reply that relies on a held key needs checkHeldKeys for two reasons. The node may have
-	// failed over, or its address may lead to the server of another node. TrustReplicas removes
-	// only the first reason, so the check is still needed if the client has other nodes.
-	keyNeedsProof := !g.off && (!g.replicas.trusted || g.hasOtherNodes())
-	check := keyNeedsProof && slices.ContainsFunc(batch.Calls,
+	id, needsProof := g.state.PlanHeldKeys(g.hasOtherNodes())
+	g.mu.Unlock()
+	check := needsProof && slices.ContainsFunc(batch.Calls,
 		func(c redisnode.Call) bool { return c.Command.Script.NeedsKey })
 	if check {
-		g.requestInfo(batch, g.lastID)
+		g.requestInfo(batch, id)
 	}
-	g.mu.Unlock()
-	if err := g.Exec(ctx, batch); err != nil || !check {
+	now, err := g.execWithSpares(ctx, batch)
+	if err != nil || !check {
 		return err
 	}
-	return g.checkHeldKeys(ctx, batch)
+	return g.checkHeldKeys(ctx, now, batch)
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
@@ -18,13 +19,8 @@ import (
 // change the server's settings without breaking a connection, so no reconnect shows the change.
 const maxInfoAge = 15 * time.Second
 
-var (
-	errSentinel = fault.Mark(errors.New("not usable: it is a sentinel, not a node. Name its"+
-		" group, as in redis://sentinel:26379?master_name=mymaster, or use redis.NewFailoverClient"),
-		fault.ErrWrongServer)
-	errCluster = fault.Mark(errors.New("not usable: it is a member of a Redis Cluster"),
-		fault.ErrWrongServer)
-)
+var errCluster = fault.Mark(errors.New("not usable: it is a member of a Redis Cluster"),
+	fault.ErrWrongServer)
 
 // explainCluster says what to configure for a member of a cluster that the node cannot follow.
 func explainCluster(prefix string) error {
@@ -147,7 +143,7 @@ func (s *serverInfo) refresh(ctx context.Context) (info infoReply, refusal, err 
 	info.text = details.Info
 	details.Info = "" // the text is not cached
 	info.server = details.Server
-	info.origin = originOf(details)
+	info.origin = dataset.OriginOf(details)
 	var infoErr error
 	switch {
 	case err == nil:
@@ -155,7 +151,7 @@ func (s *serverInfo) refresh(ctx context.Context) (info infoReply, refusal, err 
 		if refusal == errCluster {
 			refusal = explainCluster(s.settings.Prefix)
 		} else if refusal == nil && s.settings.Guard {
-			refusal = checkProduct(details)
+			refusal = dataset.CheckProduct(details)
 		}
 	case !redisnode.IsUnsupported(err): // such as NOAUTH or LOADING, which may be temporary
 		infoErr = fmt.Errorf("not usable: %w", err)
@@ -245,9 +241,9 @@ func (s *serverOwners) checkIndependent(node int, details redisinfo.ServerInfo) 
 	case details.Cluster && !details.FollowsSlot:
 		return errCluster
 	// admitDataset refuses a sentinel too, but no admission runs if the restart guard is off. A
-	// user who lists a sentinel's address as a node would then not get the advice in errSentinel.
+	// user who lists a sentinel's address as a node would then not get the advice in ErrSentinel.
 	case details.Role == "sentinel":
-		return errSentinel
+		return dataset.ErrSentinel
 	case details.Role == "slave":
 		if primary := s.nodeAt(details.Primary); primary != "" {
 			return fmt.Errorf("%w of another node, %s", errNotPrimary, primary)

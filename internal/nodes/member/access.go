@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 )
 
@@ -52,7 +53,7 @@ func (m *member) updateAccess() (refusal error) { return m.access.observe(m.cach
 // acceptIfAdmitted is for a node that has passed a trial write. That alone is not enough: a probe's
 // trial can precede the handshake that finds INFO denied. No mutex may be held.
 func (m *member) acceptIfAdmitted() {
-	if err := m.guard.CachedReport(nil).Err; err == nil || errors.As(err, new(*guard.WaitError)) {
+	if err := m.guard.CachedReport(nil).Err; err == nil || errors.As(err, new(*dataset.WaitError)) {
 		m.access.accept()
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -208,7 +209,7 @@ func (m *member) report(ctx context.Context) (_ guard.NodeReport, answered bool)
 	r.Latency = latency
 	// A migration is reported first, because it is also the cause of a quarantine. Neither waiting
 	// nor starting the service helps a node that refuses writes.
-	isNew := errors.Is(r.Err, fault.ErrUnused) || errors.As(r.Err, new(*guard.WaitError))
+	isNew := errors.Is(r.Err, fault.ErrUnused) || errors.As(r.Err, new(*dataset.WaitError))
 	newAndRefusesWrites := isNew && writeErr != nil
 	if redisnode.IsMigrating(writeErr) || r.Err == nil || newAndRefusesWrites {
 		r.Err = writeErr

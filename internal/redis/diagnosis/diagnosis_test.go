@@ -14,7 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
@@ -36,7 +36,7 @@ func TestTheTypeOrTheCodeOfAnErrorDecides(t *testing.T) {
 		&net.OpError{Err: syscall.ECONNREFUSED}:            Unreachable,
 		&net.OpError{Err: &net.DNSError{}}:                 unknownHost,
 		&tls.CertificateVerificationError{Err: io.EOF}:     badCertificate,
-		&guard.WaitError{}:                                 Waiting,
+		&dataset.WaitError{}:                               Waiting,
 		redis.ErrClosed:                                    Closed,
 	} {
 		if got := Of(Explain(fmt.Errorf("admission: %w", err))); got != want {
@@ -77,7 +77,7 @@ func TestOnlyAKnownReplyGetsARemedy(t *testing.T) {
 func TestWaitingIsTheRemedyOnlyIfItBringsAQuorum(t *testing.T) {
 	t.Parallel()
 	var all Findings
-	for i, err := range []error{reply("OOM"), &guard.WaitError{}, fault.ErrTimeout,
+	for i, err := range []error{reply("OOM"), &dataset.WaitError{}, fault.ErrTimeout,
 		reply("OOM"), nil, fault.ErrJoining} {
 		all.Add(fmt.Sprint(i), err)
 	}

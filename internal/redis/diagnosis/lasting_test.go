@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
@@ -35,7 +35,7 @@ func TestOnlyARefusalOfTheSettingsLasts(t *testing.T) {
 			sentinels(context.DeadlineExceeded, untrusted, untrusted),
 		},
 		false: {
-			down, io.EOF, &net.DNSError{}, &guard.WaitError{}, fault.ErrTimeout,
+			down, io.EOF, &net.DNSError{}, &dataset.WaitError{}, fault.ErrTimeout,
 			fault.ErrSilentHandshake, fault.ErrReplica, fault.ErrOtherList,
 			reply("OOM"), reply("LOADING"), reply("MOVED 1 a:1"), reply("ERR max number of clients"),
 			sentinels(down), sentinels(untrusted, down), sentinels(redis.Nil, down, down),

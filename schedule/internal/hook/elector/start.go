@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -59,13 +59,13 @@ func (f *firstRound) watch(ctx context.Context, e *Elector) {
 		if errors.Is(last, redlock.ErrHeld) {
 			return
 		}
-		if last.Remaining > 0 && errors.As(last, new(*guard.WaitError)) {
+		if last.Remaining > 0 && errors.As(last, new(*dataset.WaitError)) {
 			f.deadline.Store(int64(e.access.Clock.Now().Wall + last.Remaining + electionTime))
 			return
 		}
 		// After timeouts or split votes, the next try may succeed.
 		failed := slices.DeleteFunc(slices.Clone(last.Errs), func(n *redlock.NodeError) bool {
-			return member.IsTimeout(n.Err) || errors.As(n.Err, new(*guard.WaitError))
+			return member.IsTimeout(n.Err) || errors.As(n.Err, new(*dataset.WaitError))
 		})
 		if e.access.Nodes.Len()-len(failed) < e.access.Nodes.Quorum() {
 			return

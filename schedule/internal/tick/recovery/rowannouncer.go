@@ -120,21 +120,21 @@ func (r *rowRound) next(now time.Time, rows func() []*Job) ([]*Job, announceMode
 	return jobs, r.mode
 }
 
-// A dataset identifies the data of one node. A flush changes neither runID nor replicationID, but
+// A datasetID identifies the data of one node. A flush changes neither runID nor replicationID, but
 // it starts a new quarantine. So votesFrom, the end of the node's quarantine, reveals a flush.
-type dataset struct {
+type datasetID struct {
 	runID, replicationID string
 	votesFrom            int64
 }
 
 // datasets has the last dataset of each node, or zero if the node has not been reached.
-type datasets []dataset
+type datasets []datasetID
 
 // changed reports whether the client has seen a node with another dataset since the last call.
 func (d datasets) changed(group *member.Group) (changed bool) {
 	for i, last := range d {
 		if r := group.CachedReport(i); r.Reachable {
-			d[i] = dataset{r.RunID, r.Identity, r.VotesFrom.UnixMilli()}
+			d[i] = datasetID{r.RunID, r.Identity, r.VotesFrom.UnixMilli()}
 			changed = changed || d[i] != last
 		}
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 )
 
 // A replica starts at 00:59:55, and the quarantine of the nodes costs it the tick of 01:00.
@@ -14,12 +14,12 @@ func TestOnlyANewJobOnNewNodesMissesNoTickInTheirQuarantine(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
 		jobIsOld bool
-		wait     guard.WaitError
+		wait     dataset.WaitError
 		want     []string
 	}{
 		"a first installation":       {},
 		"the nodes have had the job": {jobIsOld: true, want: []string{"missed 01:00"}},
-		"their clocks were stepped": {wait: guard.WaitError{Stepped: true},
+		"their clocks were stepped": {wait: dataset.WaitError{Stepped: true},
 			want: []string{"missed 01:00"}},
 	} {
 		playAs(t, name, func(s *scene) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 )
 
@@ -115,7 +115,7 @@ func (l *localClaims) trackQuarantine(at time.Time, decided bool, err error) {
 	if l.pastQuarantine {
 		return
 	}
-	wait, inQuarantine := errors.AsType[*guard.WaitError](err)
+	wait, inQuarantine := errors.AsType[*dataset.WaitError](err)
 	l.pastQuarantine = !inQuarantine || wait.Stepped
 	if !l.pastQuarantine {
 		l.quarantined.extend(at)
