@@ -10,7 +10,7 @@ var All = slices.Concat(voteMutants, quorumMutants, memberMutants, guardMutants,
 	precedenceMutants,
 	listsMutants, planMutants, sourceMutants, editMutants, rosterMutants, stallMutants, onceMutants,
 	historyMutants, recountMutants, repeatMutants, failoverMutants, unfiredMutants, hotNameMutants,
-	keyHookMutants, serverMutants, accessMutants,
+	keyHookMutants, serverMutants, accessMutants, datasetMutants, driverMutants,
 	countedMutants, handoverMutants, causeMutants, jumpMutants, forgetMutants)
 
 // shortRun limits the lock simulation to 600 fixed schedules. It stops at the first that fails.
