@@ -14,7 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	_ "github.com/quorumlock/quorumlock/internal/redis/goredis" // sets ErrClosedClient
@@ -38,7 +38,7 @@ func TestTheTypeOrTheCodeOfAnErrorDecides(t *testing.T) {
 		&net.OpError{Err: syscall.ECONNREFUSED}:            fault.Unreachable,
 		&net.OpError{Err: &net.DNSError{}}:                 fault.UnknownHost,
 		&tls.CertificateVerificationError{Err: io.EOF}:     fault.BadCertificate,
-		&guard.WaitError{}:                                 fault.Waiting,
+		&dataset.WaitError{}:                               fault.Waiting,
 		redis.ErrClosed:                                    fault.Closed,
 	} {
 		if got := diagnosis.Of(diagnosis.Explain(fmt.Errorf("admission: %w", err))).Cause; got != want {
@@ -79,7 +79,7 @@ func TestOnlyAKnownReplyGetsARemedy(t *testing.T) {
 func TestWaitingIsTheRemedyOnlyIfItBringsAQuorum(t *testing.T) {
 	t.Parallel()
 	var all diagnosis.Findings
-	for i, err := range []error{reply("OOM"), &guard.WaitError{}, fault.ErrTimeout,
+	for i, err := range []error{reply("OOM"), &dataset.WaitError{}, fault.ErrTimeout,
 		reply("OOM"), nil, fault.ErrJoining} {
 		all.Add(fmt.Sprint(i), err)
 	}
