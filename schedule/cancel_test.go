@@ -9,7 +9,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 )
 
 func TestCancelEndsOnlyTheRunsThatHaveStarted(t *testing.T) {
@@ -200,8 +200,8 @@ func TestCancelThatRacesWithAnAttemptEndsIt(t *testing.T) {
 		a.crash()
 		f.deploy("b", when, time.Hour, WithAttempts(3))
 		f.sleepUntil(3 * time.Minute)
-		f.writeTo(0, script.Control{
-			ControlKey: script.ControlKey{Kind: script.ControlCancel, Job: "job"},
+		f.writeTo(0, jobscript.Control{
+			ControlKey: jobscript.ControlKey{Kind: jobscript.ControlCancel, Job: "job"},
 			Version:    int64(f.record.Runs("")[0].Token), Expires: f.at(time.Hour).UnixMilli()})
 		time.Sleep(second)
 		if got := op.wantFate(FateFailed, time.Minute); got.Tick.Attempt != 2 {

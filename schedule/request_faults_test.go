@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
@@ -87,11 +87,12 @@ func TestAbandonedManualRunIsNotCaughtUp(t *testing.T) {
 }
 
 // rerunRequest returns the request that Rerun would store now.
-func (f *requestFixture) rerunRequest(last TickRecord) script.Control {
+func (f *requestFixture) rerunRequest(last TickRecord) jobscript.Control {
 	now := time.Now()
-	return script.Control{Version: now.UnixMicro(), Expires: now.Add(time.Minute).UnixMilli(),
-		ControlKey: script.ControlKey{Kind: script.ControlRerun, At: f.tick.UnixMilli(), Job: "job"},
-		Replaces:   last.Tick.Token, Attempt: last.Tick.Attempt + 1}
+	return jobscript.Control{Version: now.UnixMicro(), Expires: now.Add(time.Minute).UnixMilli(),
+		ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRerun,
+			At: f.tick.UnixMilli(), Job: "job"},
+		Replaces: last.Tick.Token, Attempt: last.Tick.Attempt + 1}
 }
 
 // Q2. The nodes that had the run's record restart, and a replica offers the request back to them.

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/database/source"
 	"github.com/quorumlock/quorumlock/schedule/internal/operator/operate"
@@ -94,8 +94,8 @@ func (r *row) update(run func(context.Context, Tick) error) {
 // refusesBulkRerun reports whether req belongs to a rerun of many ticks, and is for a time from
 // which the row has moved without the sender's knowledge. If only the spread has changed, the
 // sender asks again once it has read the new schedule.
-func (j *job) refusesBulkRerun(req script.Control) bool {
-	isBulk := req.Kind == script.ControlRerun && req.Reason != ""
+func (j *job) refusesBulkRerun(req jobscript.Control) bool {
+	isBulk := req.Kind == jobscript.ControlRerun && req.Reason != ""
 	return isBulk && req.Reason != operate.BulkReason(j.ticks.Recorder.Description()) &&
 		!j.spec.Has(time.UnixMilli(req.At))
 }

@@ -20,8 +20,8 @@ var computeOnly = []string{"pruned.lua", "brief.lua"}
 // and not while commands are counted.
 func TestScriptsDoNotCallClientCommands(t *testing.T) {
 	t.Parallel()
-	scripts, err := filepath.Glob("../../internal/protocol/script/*.lua")
-	if err != nil || len(scripts) < 10 {
+	scripts, err := filepath.Glob("../../internal/*/*script/*.lua")
+	if err != nil || len(scripts) < 40 {
 		t.Fatalf("scripts: got %q, %v", scripts, err)
 	}
 	for _, file := range scripts {

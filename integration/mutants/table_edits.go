@@ -24,7 +24,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a deletion is not stored",
 		Rule:    "the ticks of a deleted row do not come back",
-		File:    "internal/protocol/script/announce.lua",
+		File:    "internal/jobs/jobscript/announce.lua",
 		Old:     "~= 'stopped' then stop(hash, stored) end",
 		New:     "~= 'stopped' then end",
 		Package: "./schedule",
@@ -33,7 +33,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a claim ignores other offsets",
 		Rule:    "a period runs once, whatever its offset",
-		File:    "internal/protocol/script/claim.lua",
+		File:    "internal/jobs/jobscript/claim.lua",
 		Old:     "return found",
 		New:     "return false",
 		Package: "./schedule",
@@ -51,7 +51,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a claim knows only described offsets",
 		Rule:    "a period runs once, whatever its description",
-		File:    "internal/protocol/script/claim.lua",
+		File:    "internal/jobs/jobscript/claim.lua",
 		Old:     "offsets[offset] or 'listed'",
 		New:     "offsets[offset]",
 		Package: "./schedule",
@@ -78,7 +78,7 @@ var editMutants = []Mutant{
 	{
 		Name:    "edits: a new offset unlists the others",
 		Rule:    "an offset is listed while a record has it",
-		File:    "internal/protocol/script/offsets.lua",
+		File:    "internal/jobs/jobscript/offsets.lua",
 		Old:     "isNew and listed or storedOffsets(hash)",
 		New:     "' '",
 		Package: "./schedule",

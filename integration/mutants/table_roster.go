@@ -15,7 +15,7 @@ var rosterMutants = []Mutant{
 		Name:    "a skim closes a tick that lacks its result",
 		Rule:    "a lost tick is reported in time although the job's watchers are dead",
 		File:    "schedule/internal/tick/recovery/skim.go",
-		Old:     "script.PromisesResult(s.State) || ",
+		Old:     "jobscript.PromisesResult(s.State) || ",
 		New:     "",
 		Package: "./schedule",
 		Run:     "^(TestSurvivorNeedsNoOwnerAndNoWatcher)$",

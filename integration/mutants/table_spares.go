@@ -149,7 +149,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a result leaves no mark",
 		Rule:    "an evicted result allows no further attempt",
-		File:    "internal/protocol/script/result.lua",
+		File:    "internal/jobs/jobscript/result.lua",
 		Old:     "raiseMark(mark, tick, ARGV[5])",
 		New:     "",
 		Package: "./internal/testing/nodetest",
@@ -158,7 +158,7 @@ var spareMutants = []Mutant{
 	{
 		Name:    "spares: a pause keeps its TTL",
 		Rule:    "the volatile policies keep a pause",
-		File:    "internal/protocol/script/control.lua",
+		File:    "internal/jobs/jobscript/control.lua",
 		Old:     "if spares and (",
 		New:     "if false and (",
 		Package: "./internal/testing/nodetest",

@@ -24,7 +24,7 @@ var waitMutants = []Mutant{
 		Name:    "a waiting tick is skipped without a commit",
 		Rule:    "a skip is committed on a majority",
 		File:    "schedule/internal/tick/claim/late.go",
-		Old:     "!l.close(ctx, ticks, script.StateSkip)",
+		Old:     "!l.close(ctx, ticks, jobscript.StateSkip)",
 		New:     "false",
 		Package: "./schedule/internal/testing/ticksim",
 		Run:     "^TestWaiting$",

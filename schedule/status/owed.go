@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/schedule/internal/operator/timeline"
 	"github.com/quorumlock/quorumlock/schedule/status/internal/command"
@@ -97,7 +97,7 @@ func (v view) owedTicks(j *job) string {
 
 func (j *job) owedCount() string {
 	return ledger.Owed{Ticks: j.OwedTicks,
-		AtLeast: j.OwedTicks >= script.MaxCounted || j.History.Owed.AtLeast}.Count()
+		AtLeast: j.OwedTicks >= jobscript.MaxCounted || j.History.Owed.AtLeast}.Count()
 }
 
 func isGivenUp(t ledger.TickStatus) bool { return t.Status == ledger.StatusGivenUp }

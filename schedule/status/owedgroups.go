@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // An owedGroup is the jobs that owe ticks for one cause.
@@ -70,7 +70,7 @@ func (v view) addOwedGroups(x *index) map[*job]int {
 		for _, j := range g {
 			covered[j]++
 			total.Ticks += j.OwedTicks
-			total.AtLeast = total.AtLeast || j.OwedTicks >= script.MaxCounted
+			total.AtLeast = total.AtLeast || j.OwedTicks >= jobscript.MaxCounted
 			if sample.OwedError == "" { // only a replica with the job has the database's error
 				sample = j
 			}

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -78,9 +78,9 @@ func (v view) overlookedBy(reached []kind) bool {
 // worst case.
 func (v view) read(reached []kind) []ledger.LateRead {
 	const before, due, after = 1000, 2000, 3000 // in ms
-	jobs := make([]*script.Job, v.size)
+	jobs := make([]*jobscript.Job, v.size)
 	for i, k := range reached {
-		j := &script.Job{Since: after * time.Millisecond, ScheduleSince: after}
+		j := &jobscript.Job{Since: after * time.Millisecond, ScheduleSince: after}
 		if k&isOlder != 0 {
 			j.Since = before * time.Millisecond
 		}
@@ -88,8 +88,8 @@ func (v view) read(reached []kind) []ledger.LateRead {
 			j.ScheduleSince = before
 		}
 		if k&hasWrite != 0 {
-			record := script.TickRecord{Fencing: 1, State: script.StateOnce, Owner: "writer"}
-			j.Ticks = []script.Tick{{At: due, Record: record}}
+			record := jobscript.TickRecord{Fencing: 1, State: jobscript.StateOnce, Owner: "writer"}
+			j.Ticks = []jobscript.Tick{{At: due, Record: record}}
 		}
 		jobs[i] = j
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -13,7 +13,7 @@ import (
 // owed if it is due, and its work has not committed. The checkpoint is in the job's database, which
 // a reader such as the status page cannot reach. So each replica stores a report of the owed ticks
 // on the nodes, based on its copy of the checkpoint. A report names the oldest owed ticks, up to
-// script.MaxListed, and only counts the others. It leaves out the database's error, because an
+// jobscript.MaxListed, and only counts the others. It leaves out the database's error, because an
 // error may hold secrets.
 //
 // The code here combines the newest report with the results of later runs. For example, a report of
@@ -28,20 +28,20 @@ import (
 
 // An account has what the nodes know about a job's checkpoint. Times are in ms.
 type account struct {
-	report  script.OwedReport // the newest
-	givenUp []script.GivenUp
+	report  jobscript.OwedReport // the newest
+	givenUp []jobscript.GivenUp
 	now     int64
 	reached int64 // the checkpoint is known to have reached this time
 	settled int64 // ticks up to this time are not owed
 	pruned  int64 // up to this time, a tick may have been backfilled without a record left
-	stopped bool  // by a majority; see script.Job
+	stopped bool  // by a majority; see jobscript.Job
 }
 
 // newAccount merges the nodes' reports. As for a run result, one node is enough.
-func newAccount(jobs []*script.Job, now int64) (a account) {
+func newAccount(jobs []*jobscript.Job, now int64) (a account) {
 	a.now = now
 	stopped := 0
-	last := &script.Job{} // nodes usually agree, so most texts need no parsing
+	last := &jobscript.Job{} // nodes usually agree, so most texts need no parsing
 	for _, j := range jobs {
 		if j == nil {
 			continue
@@ -53,11 +53,11 @@ func newAccount(jobs []*script.Job, now int64) (a account) {
 		if j.Owed == last.Owed && j.GivenUp == last.GivenUp {
 			continue
 		}
-		if r := script.ParseOwedReport(j.Owed); r.Written > a.report.Written {
+		if r := jobscript.ParseOwedReport(j.Owed); r.Written > a.report.Written {
 			a.report = r
 		}
 		last = j
-		a.givenUp = append(a.givenUp, script.ParseGivenUp(j.GivenUp)...)
+		a.givenUp = append(a.givenUp, jobscript.ParseGivenUp(j.GivenUp)...)
 	}
 	a.stopped = stopped >= vote.Majority(len(jobs))
 	return a
@@ -255,10 +255,10 @@ func (a account) summarize(h *JobHistory) {
 	//   - The report is old, so more ticks may have become due.
 	//   - The replica that wrote the report has never loaded the checkpoint (AsOf is 0), so it may
 	//     not know of earlier owed ticks.
-	//   - That replica has stopped counting at script.MaxCounted ticks.
+	//   - That replica has stopped counting at jobscript.MaxCounted ticks.
 	//   - All ticks that the report names have committed. It is then unknown how many of the
 	//     report's unnamed ticks are still owed.
-	isIncomplete := r.AsOf == 0 || r.Count >= script.MaxCounted
+	isIncomplete := r.AsOf == 0 || r.Count >= jobscript.MaxCounted
 	mayBeMore := outdated || isIncomplete || r.MayOmit(at)
 	o.AtLeast = at < r.Before && mayBeMore
 	// While ticks are owed, a replica that has the job repeats its report every ReportInterval. So

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 )
 
 // Controls holds each node's control records. A nil entry is a node that did not answer.
-type Controls []*script.Controls
+type Controls []*jobscript.Controls
 
 // Now returns the median of the clocks of the nodes that answered, or the zero time if none did.
 func (c Controls) Now() time.Time {
@@ -51,8 +51,8 @@ func (c Controls) Evicted() (at int64) {
 }
 
 // Newest returns the winning value of each record.
-func (c Controls) Newest() map[script.ControlKey]script.Control {
-	all := make(map[script.ControlKey]script.Control)
+func (c Controls) Newest() map[jobscript.ControlKey]jobscript.Control {
+	all := make(map[jobscript.ControlKey]jobscript.Control)
 	for _, node := range c {
 		if node != nil {
 			keepNewest(all, node.Records)
@@ -61,7 +61,7 @@ func (c Controls) Newest() map[script.ControlKey]script.Control {
 	return all
 }
 
-func keepNewest(all, records map[script.ControlKey]script.Control) {
+func keepNewest(all, records map[jobscript.ControlKey]jobscript.Control) {
 	for key, record := range records {
 		if old, ok := all[key]; !ok || record.After(old) {
 			all[key] = record
@@ -75,12 +75,12 @@ func keepNewest(all, records map[script.ControlKey]script.Control) {
 // A forget record, which removes a job from the list, ends that day early if it was written after
 // the Resume. A forget record has no effect while the job is still paused. Forget refuses a paused
 // job, but a replica also writes a forget record when a job's row is deleted, even during a pause.
-func (c Controls) ListedPauses() (pauses []script.Control) {
+func (c Controls) ListedPauses() (pauses []jobscript.Control) {
 	all, now := c.Newest(), c.Now()
 	for key, record := range all {
-		forget := all[script.ControlKey{Kind: script.ControlForget, Job: key.Job}]
+		forget := all[jobscript.ControlKey{Kind: jobscript.ControlForget, Job: key.Job}]
 		forgotten := forget.Version >= record.Version && !record.Pause().InForce()
-		if key.Kind == script.ControlPause && record.Pause().KeepsJob(now) && !forgotten {
+		if key.Kind == jobscript.ControlPause && record.Pause().KeepsJob(now) && !forgotten {
 			pauses = append(pauses, record)
 		}
 	}
@@ -94,16 +94,18 @@ func (c Controls) ListedPauses() (pauses []script.Control) {
 //   - lacking: the values that must be written back, because a node that answered does not have
 //     them. The pauses in force and the requests come first in this list.
 func (c Controls) Merge(
-	known map[script.ControlKey]script.Control,
-) (all map[script.ControlKey]script.Control, lacking []script.Control) {
+	known map[jobscript.ControlKey]jobscript.Control,
+) (all map[jobscript.ControlKey]jobscript.Control, lacking []jobscript.Control) {
 	all = c.Newest()
 	keepNewest(all, known)
 	now := c.Now().UnixMilli()
-	maps.DeleteFunc(all, func(_ script.ControlKey, r script.Control) bool { return r.Expired(now) })
-	var others []script.Control
+	maps.DeleteFunc(all, func(_ jobscript.ControlKey, r jobscript.Control) bool {
+		return r.Expired(now)
+	})
+	var others []jobscript.Control
 	for _, record := range all {
 		switch {
-		case !slices.ContainsFunc(c, func(node *script.Controls) bool { return lacks(node, record) }):
+		case !slices.ContainsFunc(c, func(n *jobscript.Controls) bool { return lacks(n, record) }):
 		case record.Pinned():
 			lacking = append(lacking, record)
 		default:
@@ -123,7 +125,7 @@ func (c Controls) Merge(
 //   - The record was made after 08:30.
 //   - The record is a pause in force or a request. These are pinned, and never evicted.
 //   - The node still has the record, but with an older value.
-func lacks(node *script.Controls, record script.Control) bool {
+func lacks(node *jobscript.Controls, record jobscript.Control) bool {
 	if node == nil || record.Expired(node.Time.Milliseconds()) {
 		return false
 	}
@@ -134,19 +136,21 @@ func lacks(node *script.Controls, record script.Control) bool {
 }
 
 // Pause returns the job's newest pause record, or the zero value. Its Job is not set.
-func (r Snapshot) Pause() script.Control { return newestControl(r.nodes, pauseOf) }
+func (r Snapshot) Pause() jobscript.Control { return newestControl(r.nodes, pauseOf) }
 
 // Cancel returns the job's newest cancel record, or the zero value. Its Job is not set.
-func (r Snapshot) Cancel() script.Control { return newestControl(r.nodes, cancelOf) }
+func (r Snapshot) Cancel() jobscript.Control { return newestControl(r.nodes, cancelOf) }
 
 // Drop returns the job's newest drop record, or the zero value. Its Job is not set.
-func (r Snapshot) Drop() script.Control { return newestControl(r.nodes, dropOf) }
+func (r Snapshot) Drop() jobscript.Control { return newestControl(r.nodes, dropOf) }
 
-func dropOf(j *script.Job) script.Control   { return j.Drop }
-func pauseOf(j *script.Job) script.Control  { return j.Pause }
-func cancelOf(j *script.Job) script.Control { return j.Cancel }
+func dropOf(j *jobscript.Job) jobscript.Control   { return j.Drop }
+func pauseOf(j *jobscript.Job) jobscript.Control  { return j.Pause }
+func cancelOf(j *jobscript.Job) jobscript.Control { return j.Cancel }
 
-func newestControl(jobs []*script.Job, of func(*script.Job) script.Control) (c script.Control) {
+func newestControl(
+	jobs []*jobscript.Job, of func(*jobscript.Job) jobscript.Control,
+) (c jobscript.Control) {
 	for _, j := range jobs {
 		if j != nil && of(j).After(c) {
 			c = of(j)
@@ -199,8 +203,8 @@ func (r Snapshot) CancelToken(now time.Time) uint64 {
 // If the restart guard is disabled, j.Since is always 0. A node that has a tick record is then
 // taken to have kept its data. Otherwise CancelToken would always use the current time for such
 // nodes, although their recorded tokens are enough.
-func mayHaveJustRestarted(j *script.Job) bool {
-	committed := func(t script.Tick) bool { return t.Record.Owner != "" }
+func mayHaveJustRestarted(j *jobscript.Job) bool {
+	committed := func(t jobscript.Tick) bool { return t.Record.Owner != "" }
 	return j.Since == 0 && !slices.ContainsFunc(j.Ticks, committed)
 }
 
@@ -213,7 +217,7 @@ func (r Snapshot) MayBeRunning() bool {
 			if t.Record.Owner != "" && closingState(t.Record.State) == "" && t.Result.Owner == "" {
 				started = append(started, t.At)
 			}
-			if t.Record.State == script.StateRun {
+			if t.Record.State == jobscript.StateRun {
 				unlocked = append(unlocked, t.At)
 			}
 		}

@@ -6,16 +6,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 )
 
-func pauseRecord(job string, version, expires int64) script.Control {
-	return script.Control{ControlKey: script.ControlKey{Kind: script.ControlPause, Job: job},
+func pauseRecord(job string, version, expires int64) jobscript.Control {
+	return jobscript.Control{ControlKey: jobscript.ControlKey{Kind: jobscript.ControlPause, Job: job},
 		Version: version, Expires: expires}
 }
 
-func byKey(records ...script.Control) map[script.ControlKey]script.Control {
-	all := make(map[script.ControlKey]script.Control)
+func byKey(records ...jobscript.Control) map[jobscript.ControlKey]jobscript.Control {
+	all := make(map[jobscript.ControlKey]jobscript.Control)
 	for _, r := range records {
 		all[r.ControlKey] = r
 	}
@@ -24,13 +24,13 @@ func byKey(records ...script.Control) map[script.ControlKey]script.Control {
 
 func TestMergeControls(t *testing.T) {
 	t.Parallel()
-	node := func(now time.Duration, records ...script.Control) *script.Controls {
-		return &script.Controls{Time: now * time.Millisecond, Records: byKey(records...)}
+	node := func(now time.Duration, records ...jobscript.Control) *jobscript.Controls {
+		return &jobscript.Controls{Time: now * time.Millisecond, Records: byKey(records...)}
 	}
 	older, newer, expiring := pauseRecord("a", 1, 0), pauseRecord("a", 2, 0), pauseRecord("b", 1, 100)
-	evictedAt := func(ms int64) *script.Controls { return &script.Controls{Evicted: ms} }
+	evictedAt := func(ms int64) *jobscript.Controls { return &jobscript.Controls{Evicted: ms} }
 	resumed := pauseRecord("a", 50_000, 100) // made at 50 ms
-	type records = []script.Control
+	type records = []jobscript.Control
 	for _, c := range []struct {
 		name                string
 		nodes               Controls
@@ -64,7 +64,7 @@ func TestMergeControls(t *testing.T) {
 
 func TestSnapshotHasTheNewestControls(t *testing.T) {
 	t.Parallel()
-	retried := hasFirstRun.result(laterRun, script.OutcomeTry)
+	retried := hasFirstRun.result(laterRun, jobscript.OutcomeTry)
 	jobs := jobsOf(hasFirstRun, retried, silent, hasFirstRun)
 	for i, version := range map[int]int64{0: 1, 1: 3, 3: 2} {
 		jobs[i].Pause.Version, jobs[i].Cancel.Version = version, 10*version
@@ -83,18 +83,19 @@ func TestForgetUnlistsOnlyAJobWhosePauseHasEnded(t *testing.T) {
 	resumed := pauseRecord("a", int64(tokenAt("08:10")), msAt("23:00"))
 	resumed.Since = msAt("08:00")
 	resumed.Until = msAt("08:10")
-	forget := script.Control{ControlKey: script.ControlKey{Kind: script.ControlForget, Job: "a"},
-		Version: int64(tokenAt("08:30")), Expires: msAt("23:00")}
+	forget := jobscript.Control{
+		ControlKey: jobscript.ControlKey{Kind: jobscript.ControlForget, Job: "a"},
+		Version:    int64(tokenAt("08:30")), Expires: msAt("23:00")}
 	for _, c := range []struct {
 		name    string
-		records []script.Control
+		records []jobscript.Control
 		want    int
 	}{
-		{"resumed", []script.Control{resumed}, 1},
-		{"resumed, and then forgotten", []script.Control{resumed, forget}, 0},
-		{"forgotten during the pause", []script.Control{paused, forget}, 1},
+		{"resumed", []jobscript.Control{resumed}, 1},
+		{"resumed, and then forgotten", []jobscript.Control{resumed, forget}, 0},
+		{"forgotten during the pause", []jobscript.Control{paused, forget}, 1},
 	} {
-		node := &script.Controls{Time: intact.stored.Time, Records: byKey(c.records...)}
+		node := &jobscript.Controls{Time: intact.stored.Time, Records: byKey(c.records...)}
 		if got := (Controls{node, node, node}).ListedPauses(); len(got) != c.want {
 			t.Errorf("%s: got %+v, want %d pauses", c.name, got, c.want)
 		}
@@ -132,13 +133,13 @@ func TestMayBeRunningWithoutARunLock(t *testing.T) {
 		want  bool
 	}{
 		{"the replica is about to take the lock", thrice(intact.with(committed("08:59:59", byA))), true},
-		{"a tick awaits its next attempt", thrice(intact.with(run.inState(script.StateTry))), true},
+		{"a tick awaits its next attempt", thrice(intact.with(run.inState(jobscript.StateTry))), true},
 		{"a tick is queued", thrice(intact.queued()), false},
-		{"a run under OverlapAllow", thrice(intact.with(run.inState(script.StateRun))), true},
-		{"a run in a Locker has ended", thrice(intact.with(run.ended(script.OutcomeEnd))), false},
+		{"a run under OverlapAllow", thrice(intact.with(run.inState(jobscript.StateRun))), true},
+		{"a run in a Locker has ended", thrice(intact.with(run.ended(jobscript.OutcomeEnd))), false},
 		{"too few nodes show a run", []node{intact.with(run), intact, silent}, true},
 		{"too few nodes show that a tick was missed",
-			[]node{intact.with(run.inState(script.StateMiss)), intact, silent}, false},
+			[]node{intact.with(run.inState(jobscript.StateMiss)), intact, silent}, false},
 	} {
 		if got := NewSnapshot(jobsOf(c.nodes...)).MayBeRunning(); got != c.want {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -17,8 +17,8 @@ const (
 
 // A node is what one node shows of the job and of the tick at tickAt.
 type node struct {
-	stored script.Job
-	tick   script.Tick
+	stored jobscript.Job
+	tick   jobscript.Tick
 	down   bool
 }
 
@@ -31,19 +31,19 @@ var (
 
 // withDataSince returns a node that has known the job since a time, in ms.
 func withDataSince(ms int64) node {
-	return node{tick: script.Tick{At: tickAt}, stored: script.Job{
+	return node{tick: jobscript.Tick{At: tickAt}, stored: jobscript.Job{
 		Time:          time.Duration(askedAt) * time.Millisecond,
 		Since:         time.Duration(ms) * time.Millisecond,
 		ScheduleSince: ms,
-		Schedule: script.StoredSchedule{
+		Schedule: jobscript.StoredSchedule{
 			Keep: 20, Grace: 30 * time.Second, Description: "every day"},
 	}}
 }
 
 // record adds a tick record that promises a run result.
 func (n node) record(owner string) node {
-	n.tick.Record = script.TickRecord{
-		Fencing: tokenOf(owner), State: script.StateOnce, Owner: owner}
+	n.tick.Record = jobscript.TickRecord{
+		Fencing: tokenOf(owner), State: jobscript.StateOnce, Owner: owner}
 	return n
 }
 
@@ -55,7 +55,7 @@ func (n node) inState(state string) node {
 
 // result adds the result of a first attempt.
 func (n node) result(owner, outcome string) node {
-	n.tick.Result = script.RunResult{
+	n.tick.Result = jobscript.RunResult{
 		Fencing: tokenOf(owner), Attempt: 1, Outcome: outcome, Owner: owner}
 	return n
 }
@@ -69,7 +69,7 @@ func (n node) timedResult(owner, outcome string) node {
 }
 
 // job returns the node's reply, which the caller may change. It is nil for a silent node.
-func (n node) job() *script.Job {
+func (n node) job() *jobscript.Job {
 	if n.down {
 		return nil
 	}
@@ -79,7 +79,7 @@ func (n node) job() *script.Job {
 	return &n.stored
 }
 
-func jobsOf(nodes ...node) (jobs []*script.Job) {
+func jobsOf(nodes ...node) (jobs []*jobscript.Job) {
 	for _, n := range nodes {
 		jobs = append(jobs, n.job())
 	}
@@ -120,20 +120,20 @@ func timeAt(clock string) time.Time {
 func tokenAt(clock string) uint64 { return uint64(timeAt(clock).UnixMicro()) }
 
 // A storedTick is what a node stores about any tick of the job.
-type storedTick script.Tick
+type storedTick jobscript.Tick
 
 // committed returns a tick that was claimed on time, with the promise of a run result.
 func committed(due, owner string) storedTick {
 	return storedTick{At: msAt(due),
-		Record: script.TickRecord{Fencing: tokenAt(due), State: script.StateOnce, Owner: owner}}
+		Record: jobscript.TickRecord{Fencing: tokenAt(due), State: jobscript.StateOnce, Owner: owner}}
 }
 
 // rerunAt returns the record with which a replica reruns the tick.
 func (t storedTick) rerunAt(clock, owner string) storedTick {
-	req := script.Control{ControlKey: script.ControlKey{Kind: script.ControlRerun, At: t.At},
+	req := jobscript.Control{ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRerun, At: t.At},
 		Replaces: t.Record.Fencing, Attempt: 2}
-	return storedTick{At: t.At, Record: script.TickRecord{Fencing: tokenAt(clock),
-		State: script.StateOnce, Owner: RequestOwner(owner, req)}}
+	return storedTick{At: t.At, Record: jobscript.TickRecord{Fencing: tokenAt(clock),
+		State: jobscript.StateOnce, Owner: RequestOwner(owner, req)}}
 }
 
 // inState changes the state of the tick record.
@@ -145,35 +145,35 @@ func (t storedTick) inState(state string) storedTick {
 // ended adds the result of a run that began with its claim, and took a second.
 func (t storedTick) ended(outcome string) storedTick {
 	attempt, _ := parseRerun(t.Record.Owner)
-	t.Result = script.RunResult{Fencing: t.Record.Fencing, Attempt: attempt, Outcome: outcome,
+	t.Result = jobscript.RunResult{Fencing: t.Record.Fencing, Attempt: attempt, Outcome: outcome,
 		Began: time.UnixMicro(int64(t.Record.Fencing)).UTC(), Took: time.Second, Owner: t.Record.Owner}
 	return t
 }
 
 // failedWith adds the result of a run that has failed.
 func (t storedTick) failedWith(err string) storedTick {
-	t = t.ended(script.OutcomeFail)
+	t = t.ended(jobscript.OutcomeFail)
 	t.Result.Err = err
 	return t
 }
 
 // retriedAt adds the commit of a second attempt.
 func (t storedTick) retriedAt(clock, owner string) storedTick {
-	t.Result = script.RunResult{Fencing: tokenAt(clock), Attempt: 2, Outcome: script.OutcomeTry,
+	t.Result = jobscript.RunResult{Fencing: tokenAt(clock), Attempt: 2, Outcome: jobscript.OutcomeTry,
 		Began: time.UnixMilli(0).UTC(), Owner: owner}
 	return t
 }
 
 // reportedLostAt adds the result with which replica B has closed the tick as lost.
 func (t storedTick) reportedLostAt(clock string) storedTick {
-	t.Result = script.RunResult{Fencing: tokenAt(clock), Attempt: 1, Outcome: script.OutcomeLost,
-		Began: time.UnixMilli(0).UTC(), Owner: byB}
+	t.Result = jobscript.RunResult{Fencing: tokenAt(clock), Attempt: 1,
+		Outcome: jobscript.OutcomeLost, Began: time.UnixMilli(0).UTC(), Owner: byB}
 	return t
 }
 
 // withoutRecord returns the tick on a node that has missed the commit, or has lost it.
 func (t storedTick) withoutRecord() storedTick {
-	t.Record = script.TickRecord{}
+	t.Record = jobscript.TickRecord{}
 	return t
 }
 
@@ -181,9 +181,9 @@ func (t storedTick) withoutRecord() storedTick {
 func (n node) with(ticks ...storedTick) node {
 	n.stored.Ticks = slices.Clone(n.stored.Ticks)
 	for _, t := range ticks {
-		n.stored.Ticks = append(n.stored.Ticks, script.Tick(t))
+		n.stored.Ticks = append(n.stored.Ticks, jobscript.Tick(t))
 	}
-	slices.SortFunc(n.stored.Ticks, func(a, b script.Tick) int { return cmp.Compare(b.At, a.At) })
+	slices.SortFunc(n.stored.Ticks, func(a, b jobscript.Tick) int { return cmp.Compare(b.At, a.At) })
 	return n
 }
 
@@ -208,11 +208,11 @@ func (n node) queued() node {
 
 // emptiedAt returns a node that restarted without its data, and has not heard of the job since.
 func emptiedAt(clock string) node {
-	return node{stored: script.Job{Time: intact.stored.Time}}.restartedAt(msAt(clock))
+	return node{stored: jobscript.Job{Time: intact.stored.Time}}.restartedAt(msAt(clock))
 }
 
 // unadmitted has restarted without its data, and no client has recorded when.
-var unadmitted = node{stored: script.Job{Time: intact.stored.Time}}
+var unadmitted = node{stored: jobscript.Job{Time: intact.stored.Time}}
 
 // thrice returns three nodes that agree.
 func thrice(n node) []node { return []node{n, n, n} }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 )
 
 // OtherSchedules returns the job's former schedules, in one list for each node that knows any. The
@@ -14,14 +14,14 @@ import (
 // on a node yet. That node still has the old schedule as the current one. The old schedule is in
 // the result too, but with zero in Since and Until, the fields that say when it was in force. The
 // node records those times only when a replica stores the new schedule.
-func (r Snapshot) OtherSchedules(description string) (byNode [][]script.FormerSchedule) {
+func (r Snapshot) OtherSchedules(description string) (byNode [][]jobscript.FormerSchedule) {
 	for _, j := range r.nodes {
 		if j == nil {
 			continue
 		}
 		all := j.Former
 		if j.ScheduleSince > 0 && j.Schedule.Description != description {
-			all = append([]script.FormerSchedule{{Description: j.Schedule.Description}}, all...)
+			all = append([]jobscript.FormerSchedule{{Description: j.Schedule.Description}}, all...)
 		}
 		if len(all) > 0 {
 			byNode = append(byNode, all)
@@ -67,8 +67,8 @@ func (r Snapshot) ScheduleReplaced(description string, after time.Time) (replace
 
 // HasTickBetween reports whether any node stores a tick between two times, both exclusive.
 func (r Snapshot) HasTickBetween(after, before time.Time) bool {
-	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
-		return slices.ContainsFunc(ticksOf(j), func(t script.Tick) bool {
+	return slices.ContainsFunc(r.nodes, func(j *jobscript.Job) bool {
+		return slices.ContainsFunc(ticksOf(j), func(t jobscript.Tick) bool {
 			return after.UnixMilli() < t.At && t.At < before.UnixMilli()
 		})
 	})
@@ -77,5 +77,5 @@ func (r Snapshot) HasTickBetween(after, before time.Time) bool {
 // DataSince returns the time after which a majority of the nodes has lost no record of the job, or
 // the zero time. Unlike JobHistory.Since, it does not depend on the stored schedule.
 func (r Snapshot) DataSince() time.Time {
-	return timeOf(r.majority(func(j *script.Job) int64 { return j.Since.Milliseconds() }))
+	return timeOf(r.majority(func(j *jobscript.Job) int64 { return j.Since.Milliseconds() }))
 }

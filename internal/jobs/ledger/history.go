@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -14,22 +14,22 @@ import (
 // A JobHistory is the merged view of all nodes' records of a job.
 type JobHistory struct {
 	Schedule string    // the description; "" if no node has one
-	Zones    string    // see script.StoredSchedule
+	Zones    string    // see jobscript.StoredSchedule
 	Since    time.Time // a majority has data for all later ticks; zero if there is no such time
 	Ticks    []TickStatus
-	Waiting  []time.Time    // missed ticks that wait for a catch-up run, oldest first
-	Pause    script.Control // the newest pause record, which may have ended; zero if there is none
+	Waiting  []time.Time       // missed ticks that wait for a catch-up run, oldest first
+	Pause    jobscript.Control // the newest pause record, which may have ended; zero if there is none
 
-	ReadAt     time.Time               // by the nodes' clocks
-	Former     []script.FormerSchedule // newest first
-	Pruned     []PrunedSpan            // only in the read of a job's status
-	PrunedUpTo time.Time               // see Snapshot.PrunedUpTo
-	spansSince script.SpansSince
+	ReadAt     time.Time                  // by the nodes' clocks
+	Former     []jobscript.FormerSchedule // newest first
+	Pruned     []PrunedSpan               // only in the read of a job's status
+	PrunedUpTo time.Time                  // see Snapshot.PrunedUpTo
+	spansSince jobscript.SpansSince
 
 	ExactlyOnce bool // the job has a checkpoint
 	Owed        Owed
 
-	Conflict script.ScheduleConflict // see mergeConflicts
+	Conflict jobscript.ScheduleConflict // see mergeConflicts
 
 	BlockedUntil time.Time // see Snapshot.BlockedUntil
 
@@ -57,14 +57,14 @@ func (h JobHistory) TickAt(at time.Time) (TickStatus, bool) {
 // history therefore survives the restart of any minority of the nodes. A tick without a result gets
 // its status from the majority rule of [vote.DecideTick]. Results that a rerun has replaced are
 // ignored.
-func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
+func MergeJob(jobs []*jobscript.Job, newest int, requested ...int64) JobHistory {
 	h := mergeRecords(jobs, newest, requested)
 	newAccount(jobs, h.ReadAt.UnixMilli()).addTo(&h, Snapshot{nodes: jobs}.Answered())
 	return h
 }
 
 // mergeRecords is MergeJob without the reports of a checkpoint.
-func mergeRecords(jobs []*script.Job, newest int, requested []int64) JobHistory {
+func mergeRecords(jobs []*jobscript.Job, newest int, requested []int64) JobHistory {
 	snapshot := Snapshot{nodes: jobs}
 	m := newMerger(jobs, newest, requested)
 	h := JobHistory{
@@ -95,7 +95,7 @@ func mergeRecords(jobs []*script.Job, newest int, requested []int64) JobHistory 
 }
 
 // latestSchedule returns the schedule that was stored last on any node.
-func latestSchedule(jobs []*script.Job) (latest script.StoredSchedule) {
+func latestSchedule(jobs []*jobscript.Job) (latest jobscript.StoredSchedule) {
 	var since int64
 	for _, j := range jobs {
 		if j != nil && j.ScheduleSince > since {
@@ -107,7 +107,7 @@ func latestSchedule(jobs []*script.Job) (latest script.StoredSchedule) {
 }
 
 // latestFormerSchedules returns the former schedules of the node that has seen the last change.
-func latestFormerSchedules(jobs []*script.Job) (former []script.FormerSchedule) {
+func latestFormerSchedules(jobs []*jobscript.Job) (former []jobscript.FormerSchedule) {
 	for _, j := range jobs {
 		if j == nil || len(j.Former) == 0 {
 			continue
@@ -149,7 +149,9 @@ func (m *merger) tickTimes(pending []time.Time) []int64 {
 // listTicks returns the ticks of the history, newest first. The argument waiting lists the ticks
 // that wait for a catch-up run, and queued lists the ticks that wait for the previous run to end.
 // The argument drop is the record of the job's last DropCatchUp.
-func (m *merger) listTicks(waiting, queued []time.Time, drop script.Control) (ticks []TickStatus) {
+func (m *merger) listTicks(
+	waiting, queued []time.Time, drop jobscript.Control,
+) (ticks []TickStatus) {
 	since := m.completeSince()
 	for _, at := range slices.Backward(m.tickTimes(slices.Concat(waiting, queued))) {
 		tick := m.status(at)
@@ -175,7 +177,7 @@ func (m *merger) listTicks(waiting, queued []time.Time, drop script.Control) (ti
 		}
 		m.fillRetry(&tick)
 		tick.Offset = storedOffset(len(m.nodes),
-			func(node int) script.Tick { return m.nodes[node].ticks[at] })
+			func(node int) jobscript.Tick { return m.nodes[node].ticks[at] })
 		// Leave out an unknown tick from before the start of the history, unless the tick waits for
 		// catch-up or the caller has asked for it. Suppose that the history starts at 08:30, and
 		// that one node still has a record of 08:00. That single record decides nothing, so the

@@ -6,14 +6,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A tick stays in the list of waiting ticks for a while after it has started.
 func TestTickThatMayHaveStartedDoesNotWaitForARun(t *testing.T) {
 	t.Parallel()
-	claimed := intact.record("a").inState(script.StateTry)
+	claimed := intact.record("a").inState(jobscript.StateTry)
 	for _, c := range []struct {
 		name  string
 		nodes []node
@@ -50,41 +50,41 @@ func TestStatus(t *testing.T) {
 		nodeCount int
 	}{
 		{"a result on one node is enough",
-			[]node{intact, intact, intact.record("A").timedResult("A", script.OutcomeOK)},
+			[]node{intact, intact, intact.record("A").timedResult("A", jobscript.OutcomeOK)},
 			StatusDone, "A", 1},
 		{"one result counts while two nodes are down",
-			[]node{silent, silent, intact.timedResult("A", script.OutcomeFail)},
+			[]node{silent, silent, intact.timedResult("A", jobscript.OutcomeFail)},
 			StatusFailed, "A", 1},
 		{"a run in a Locker", []node{
-			intact.record("A").timedResult("A", script.OutcomeEnd),
-			intact.record("A").timedResult("A", script.OutcomeEnd),
+			intact.record("A").timedResult("A", jobscript.OutcomeEnd),
+			intact.record("A").timedResult("A", jobscript.OutcomeEnd),
 			intact,
 		}, StatusTaken, "A", 2},
 		{"the result of the newest claim counts", []node{
-			intact.timedResult("B", script.OutcomeFail),
-			intact.timedResult("A", script.OutcomeOK),
-			intact.timedResult("A", script.OutcomeOK),
+			intact.timedResult("B", jobscript.OutcomeFail),
+			intact.timedResult("A", jobscript.OutcomeOK),
+			intact.timedResult("A", jobscript.OutcomeOK),
 		}, StatusFailed, "B", 1},
 		{"no result is stored",
 			[]node{intact.record("A"), intact.record("A"), intact}, StatusLost, "A", 2},
 		{"an older version ran it", []node{
-			intact.record("A").inState(script.StateRun),
-			intact.record("A").inState(script.StateRun),
+			intact.record("A").inState(jobscript.StateRun),
+			intact.record("A").inState(jobscript.StateRun),
 			intact,
 		}, StatusTaken, "A", 2},
 		{"it was skipped", []node{
-			intact.record("A").inState(script.StateSkip),
-			intact.record("A").inState(script.StateSkip),
+			intact.record("A").inState(jobscript.StateSkip),
+			intact.record("A").inState(jobscript.StateSkip),
 			intact,
 		}, StatusSkipped, "A", 2},
 		{"a node missed that it was skipped", []node{
-			intact.record("A").inState(script.StateSkip),
+			intact.record("A").inState(jobscript.StateSkip),
 			intact.record("A"),
 			intact.record("A"),
 		}, StatusSkipped, "A", 3},
 		{"a replica closed it", []node{
-			intact.record("A").inState(script.StateMiss),
-			intact.record("A").inState(script.StateMiss),
+			intact.record("A").inState(jobscript.StateMiss),
+			intact.record("A").inState(jobscript.StateMiss),
 			intact,
 		}, StatusMissed, "", 2},
 		{"no replica claimed it", []node{intact, intact, silent}, StatusMissed, "", 2},
@@ -108,7 +108,7 @@ func TestStatus(t *testing.T) {
 // The run lock shows whether a run is in progress, and only the newest unfinished run can hold it.
 func TestOnlyTheNewestUnfinishedRunCanBeRunning(t *testing.T) {
 	t.Parallel()
-	var nodes []*script.Job
+	var nodes []*jobscript.Job
 	for range 3 {
 		j := intact.record("A").job()
 		older := j.Ticks[0]
@@ -133,7 +133,7 @@ func TestOnlyTheNewestUnfinishedRunCanBeRunning(t *testing.T) {
 func TestRunLockShowsARunWhoseRecordsWereLost(t *testing.T) {
 	t.Parallel()
 	recorded, restarted := intact.record("A").job(), wiped.job()
-	nodes := []*script.Job{recorded, restarted, intact.job()}
+	nodes := []*jobscript.Job{recorded, restarted, intact.job()}
 	if got := MergeJob(nodes, 9).Ticks[0]; got.Status != StatusUnknown || got.Replica != "A" {
 		t.Errorf("without the lock: got %v by %q, want unknown by A", got.Status,
 			got.Replica)
@@ -148,14 +148,15 @@ func TestRunLockShowsARunWhoseRecordsWereLost(t *testing.T) {
 func TestUnlistedTicksDoNotCountAsMissed(t *testing.T) {
 	t.Parallel()
 	// One tick was requested, and this node has a newer one.
-	full := intact.record("A").inState(script.StateRun).job()
+	full := intact.record("A").inState(jobscript.StateRun).job()
 	full.Ticks[0].At += 60_000
-	old := intact.record("A").inState(script.StateRun).job()
-	h := MergeJob([]*script.Job{full, full, old}, 1)
+	old := intact.record("A").inState(jobscript.StateRun).job()
+	h := MergeJob([]*jobscript.Job{full, full, old}, 1)
 	if len(h.Ticks) != 1 || !h.Since.Equal(time.UnixMilli(tickAt+60_000-1)) {
 		t.Errorf("got %+v, want only the tick that a majority has listed", h)
 	}
-	if h := MergeJob([]*script.Job{full, full, old}, 1, tickAt); h.Ticks[1].Status != StatusMissed {
+	if h := MergeJob([]*jobscript.Job{full, full, old}, 1,
+		tickAt); h.Ticks[1].Status != StatusMissed {
 		t.Errorf("requested explicitly: got %v, want missed", h.Ticks[1].Status)
 	}
 }
@@ -205,12 +206,12 @@ func FuzzStatus(f *testing.F) {
 			state, outcome string
 			want           Status
 		}{
-			{state: script.StateOnce, outcome: script.OutcomeOK, want: StatusDone},
-			{state: script.StateOnce, outcome: script.OutcomeFail, want: StatusFailed},
-			{state: script.StateOnce, want: StatusLost},
-			{state: script.StateRun, want: StatusTaken},
-			{state: script.StateSkip, outcome: script.OutcomeSkip, want: StatusSkipped},
-			{state: script.StateOnce, want: StatusMissed},
+			{state: jobscript.StateOnce, outcome: jobscript.OutcomeOK, want: StatusDone},
+			{state: jobscript.StateOnce, outcome: jobscript.OutcomeFail, want: StatusFailed},
+			{state: jobscript.StateOnce, want: StatusLost},
+			{state: jobscript.StateRun, want: StatusTaken},
+			{state: jobscript.StateSkip, outcome: jobscript.OutcomeSkip, want: StatusSkipped},
+			{state: jobscript.StateOnce, want: StatusMissed},
 		}[rng.IntN(6)]
 		if scenario.want == StatusMissed { // the replica died before it reached a majority
 			records = randomSet(rng.IntN(vote.Majority(n)))
@@ -295,12 +296,12 @@ func TestWhatTheHistorySaysOfATick(t *testing.T) {
 	manual.Record.Fencing = tokenAt("08:00:02")
 	rerun := first.rerunAt("08:59:58", byA)
 	retrying := first
-	retrying.Retry = &script.Retry{Fencing: first.Record.Fencing, Failed: 1,
+	retrying.Retry = &jobscript.Retry{Fencing: first.Record.Fencing, Failed: 1,
 		Next: timeAt("08:01"), Err: "timeout"}
-	missed := intact.with(first.inState(script.StateMiss))
+	missed := intact.with(first.inState(jobscript.StateMiss))
 	dropped := func(from, until string) node {
 		n := missed
-		n.stored.Drop = script.Control{Version: 1, Since: msAt(from), Until: msAt(until), By: "ops"}
+		n.stored.Drop = jobscript.Control{Version: 1, Since: msAt(from), Until: msAt(until), By: "ops"}
 		return n
 	}
 	for _, c := range []struct {
@@ -315,7 +316,7 @@ func TestWhatTheHistorySaysOfATick(t *testing.T) {
 			thrice(intact.with(rerun, crashed).lockedAt("08:59:57", byA)),
 			"running on A, attempt 2"},
 		{"a second attempt was just committed, while another replica has the lock",
-			thrice(intact.with(first.inState(script.StateTry).retriedAt("08:59:58", byA),
+			thrice(intact.with(first.inState(jobscript.StateTry).retriedAt("08:59:58", byA),
 				committed("08:30", byB)).lockedAt("08:30", byB)),
 			"interrupted: began on A, attempt 2; it is retried if attempts remain"},
 		{"a call has failed", thrice(intact.with(retrying).lockedAt("08:00", byA)),
@@ -342,7 +343,7 @@ func TestWhatTheHistorySaysOfATick(t *testing.T) {
 
 func TestWhichTicksStillWaitForCatchUp(t *testing.T) {
 	t.Parallel()
-	later := intact.with(committed("08:30", byA).ended(script.OutcomeOK)).waiting()
+	later := intact.with(committed("08:30", byA).ended(jobscript.OutcomeOK)).waiting()
 	reported := committed("08:00", byA).withoutRecord().reportedLostAt("08:40")
 	for _, c := range []struct {
 		name    string

@@ -3,7 +3,7 @@ package ledger
 import (
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -47,7 +47,7 @@ func StaysUndecided(reads []LateRead, joining vote.Set) bool {
 // RequestFree for req. It returns the owner token of that record, or "" if there is no such record.
 // See [vote.BlockingRecord].
 func RequestBlocker(
-	req script.Control, reads []vote.Read, joining vote.Set, abandoned func(owner string) bool,
+	req jobscript.Control, reads []vote.Read, joining vote.Set, abandoned func(owner string) bool,
 ) string {
 	owner, _ := vote.BlockingRecord(readsForRequest(req, reads), joining, abandoned)
 	return owner
@@ -65,7 +65,7 @@ func RequestBlocker(
 //   - Or the run's replica holds the run lock, and the claim is older than commitTime. A replica
 //     takes the run lock before it commits a request, and releases the lock if the commit fails.
 func DecideAnswerWhileJoining(
-	req script.Control, jobs []*script.Job, joining vote.Set, commitTime time.Duration,
+	req jobscript.Control, jobs []*jobscript.Job, joining vote.Set, commitTime time.Duration,
 ) Answer {
 	answer := DecideAnswer(req, jobs)
 	if answer.Verdict != AnswerPending || joining == 0 {
@@ -99,8 +99,8 @@ func DecideAnswerWhileJoining(
 // 08:00, and writes the result only to the old nodes. Later the old nodes leave the list. D has
 // been up since before 08:00 and has no result, so the tick could be reported as lost; see
 // LacksResult. Copying the result to D while the old nodes are still listed prevents that report.
-func (r Snapshot) LackingResults() map[int64]script.RunResult {
-	results := make(map[int64]script.RunResult)
+func (r Snapshot) LackingResults() map[int64]jobscript.RunResult {
+	results := make(map[int64]jobscript.RunResult)
 	for _, j := range r.nodes {
 		for _, t := range ticksOf(j) {
 			_, finished := statusByOutcome[t.Result.Outcome]
@@ -117,7 +117,7 @@ func (r Snapshot) LackingResults() map[int64]script.RunResult {
 // It ignores a node that has pruned the tick. It also ignores a node whose record of the tick is
 // from a later claim than t.Result, because that node would refuse the result. A copy does not help
 // either node, so each scan would otherwise copy the result again.
-func (r Snapshot) anyLacks(t script.Tick) bool {
+func (r Snapshot) anyLacks(t jobscript.Tick) bool {
 	for i, j := range r.nodes {
 		own := r.ticks[i][t.At]
 		coversTick := j != nil && j.Since.Milliseconds() < t.At && prunedUpTo(j) < t.At

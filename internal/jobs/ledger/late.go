@@ -1,7 +1,7 @@
 package ledger
 
 import (
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -142,7 +142,7 @@ func decideByRecords(
 // promisesResult reports whether all of an owner's tick records promise a run result.
 func promisesResult(records []vote.Read, owner string) bool {
 	for _, r := range records {
-		if r.Answered && r.Owner == owner && !script.PromisesResult(r.State) {
+		if r.Answered && r.Owner == owner && !jobscript.PromisesResult(r.State) {
 			return false
 		}
 	}
@@ -200,7 +200,7 @@ type NextAttempt struct {
 // DecideAttempt decides how to retry a tick for which DecideLate returned LateLost. It takes the
 // same arguments as DecideLate, and follows these rules:
 //
-//   - A tick is retried only if its record allows that, by having the state script.StateTry.
+//   - A tick is retried only if its record allows that, by having the state jobscript.StateTry.
 //   - A tick that any node records as lost may have been reported already, and is not retried.
 //   - A manual run or a rerun on any node rules out a retry (Q13; see request.go).
 //   - Each attempt is committed on a majority before it starts, so a majority with intact data
@@ -213,7 +213,7 @@ func DecideAttempt(reads []LateRead, abandoned func(owner string) bool) NextAtte
 	records := make([]vote.Read, len(reads))
 	for i, r := range reads {
 		records[i] = r.Read
-		if r.Lost != "" || r.State == script.StateOnce || isRequest(r.Owner) {
+		if r.Lost != "" || r.State == jobscript.StateOnce || isRequest(r.Owner) {
 			return NextAttempt{}
 		}
 		if r.Knows || !r.Answered {

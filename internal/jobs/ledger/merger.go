@@ -5,15 +5,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // statusByOutcome maps the outcome of a finished run to the status of its tick.
-var statusByOutcome = map[string]Status{script.OutcomeOK: StatusDone,
-	script.OutcomeFail: StatusFailed,
-	script.OutcomeEnd:  StatusTaken, script.OutcomeSkip: StatusSkipped}
+var statusByOutcome = map[string]Status{jobscript.OutcomeOK: StatusDone,
+	jobscript.OutcomeFail: StatusFailed,
+	jobscript.OutcomeEnd:  StatusTaken, jobscript.OutcomeSkip: StatusSkipped}
 
 // RunLockDelay is the longest expected gap between a tick's claim and its run lock.
 const RunLockDelay = 5 * time.Second
@@ -21,7 +21,7 @@ const RunLockDelay = 5 * time.Second
 // A merger computes the status of single ticks from the histories of all nodes.
 type merger struct {
 	nodes        []nodeHistory
-	schedule     script.StoredSchedule
+	schedule     jobscript.StoredSchedule
 	requested    []int64
 	runningTicks map[string]int64 // by replica: the tick for which it holds the run lock
 	cutoffs      map[int64]uint64 // see rerunCutoffs
@@ -29,7 +29,7 @@ type merger struct {
 
 // newMerger returns a merger that ignores the results that a rerun has replaced. Its arguments are
 // those of MergeJob.
-func newMerger(jobs []*script.Job, newest int, requested []int64) *merger {
+func newMerger(jobs []*jobscript.Job, newest int, requested []int64) *merger {
 	cutoffs := rerunCutoffs(jobs)
 	jobs = hideReplaced(jobs, cutoffs)
 	m := &merger{schedule: latestSchedule(jobs), requested: requested,
@@ -87,7 +87,7 @@ func (m *merger) isUnservedRequest(tick TickStatus) bool {
 // status returns the status of the tick scheduled at the given time, in ms.
 func (m *merger) status(at int64) TickStatus {
 	tick := TickStatus{At: time.UnixMilli(at).UTC()}
-	finished, nodes := m.newestResult(at, func(t script.Tick) (found script.RunResult) {
+	finished, nodes := m.newestResult(at, func(t jobscript.Tick) (found jobscript.RunResult) {
 		if _, known := statusByOutcome[t.Result.Outcome]; known {
 			found = t.Result
 		}
@@ -103,24 +103,24 @@ func (m *merger) status(at int64) TickStatus {
 			tick.Began = finished.Began
 			tick.Took = finished.Took
 			tick.Err = finished.Err
-		} else if finished.Err == script.StatePause {
+		} else if finished.Err == jobscript.StatePause {
 			tick.Status = StatusPaused
 			tick.Replica = ""
 		}
 		return tick
 	}
-	if retry, nodes := m.newestResult(at, script.Tick.LastAttempt); nodes > 0 {
+	if retry, nodes := m.newestResult(at, jobscript.Tick.LastAttempt); nodes > 0 {
 		tick.Replica = vote.Identity(retry.Owner)
 		tick.Attempt = retry.Attempt
 		tick.Token = retry.Fencing
 		tick.Nodes = nodes
 		tick.hasCheckpoint = HasCheckpoint(retry.Owner)
-		m.fillCommitted(&tick, script.StateTry)
+		m.fillCommitted(&tick, jobscript.StateTry)
 	} else {
 		m.fillFromRecords(&tick, at)
 	}
 	if slices.ContainsFunc(m.nodes, func(n nodeHistory) bool {
-		return n.ticks[at].Result.Outcome == script.OutcomeLost
+		return n.ticks[at].Result.Outcome == jobscript.OutcomeLost
 	}) {
 		tick.Status = StatusLost // even if the nodes have lost the tick records
 	}
@@ -130,8 +130,8 @@ func (m *merger) status(at int64) TickStatus {
 // newestResult returns the tick's run result with the largest fencing token, and the number of
 // nodes that have it. resultOf selects the result to consider on each node.
 func (m *merger) newestResult(
-	at int64, resultOf func(script.Tick) script.RunResult,
-) (found script.RunResult, nodes int) {
+	at int64, resultOf func(jobscript.Tick) jobscript.RunResult,
+) (found jobscript.RunResult, nodes int) {
 	for _, n := range m.nodes {
 		switch result := resultOf(n.ticks[at]); {
 		case result.Owner == "", result.Fencing < found.Fencing:
@@ -183,7 +183,7 @@ func (m *merger) fillFromRecords(tick *TickStatus, at int64) {
 	// Suppose that the run of 08:00 has records on two nodes, and that one of those nodes restarts
 	// empty at 08:30. The run lock still shows that the commit has succeeded, so the run must not
 	// read as unknown.
-	if verdict == vote.TickUndecided && script.PromisesResult(state) &&
+	if verdict == vote.TickUndecided && jobscript.PromisesResult(state) &&
 		m.runningTicks[tick.Replica] == at {
 		verdict = vote.TickTaken
 	}
@@ -213,7 +213,7 @@ func (m *merger) fillFromRecords(tick *TickStatus, at int64) {
 // have lost it.
 func (m *merger) fillFromCutoff(tick *TickStatus, at int64, cutoff uint64) {
 	*tick = TickStatus{At: tick.At, Status: StatusLost, Attempt: 1, Token: cutoff}
-	var record script.TickRecord
+	var record jobscript.TickRecord
 	for _, n := range m.nodes {
 		if r := n.ticks[at].Record; r.Fencing == cutoff {
 			tick.Nodes++
@@ -223,8 +223,8 @@ func (m *merger) fillFromCutoff(tick *TickStatus, at int64, cutoff uint64) {
 	if tick.Nodes == 0 {
 		return
 	}
-	if record.State == script.StateTry { // no attempt follows a rerun
-		record.State = script.StateOnce
+	if record.State == jobscript.StateTry { // no attempt follows a rerun
+		record.State = jobscript.StateOnce
 	}
 	tick.setOwner(record.Owner)
 	tick.Attempt, _ = parseRerun(record.Owner)
@@ -254,7 +254,7 @@ func countNodesWithoutData(reads []vote.Read) (nodes int) {
 // records the skip, but that write reaches only one node. The other two nodes still show a run
 // without a result. If their state counted, the tick would read as lost.
 func closingState(state string) string {
-	if state == script.StateSkip || state == script.StateMiss || state == script.StatePause {
+	if state == jobscript.StateSkip || state == jobscript.StateMiss || state == jobscript.StatePause {
 		return state
 	}
 	return ""
@@ -263,20 +263,20 @@ func closingState(state string) string {
 // fillCommitted sets the status of a tick that is committed and has no run result.
 func (m *merger) fillCommitted(tick *TickStatus, state string) {
 	switch state {
-	case script.StateSkip:
+	case jobscript.StateSkip:
 		tick.Status = StatusSkipped
 		return
-	case script.StateMiss:
+	case jobscript.StateMiss:
 		tick.Status = StatusMissed
 		tick.Replica = ""
 		return
-	case script.StatePause:
+	case jobscript.StatePause:
 		tick.Status = StatusPaused
 		tick.Replica = ""
 		return
-	case script.StateOnce:
+	case jobscript.StateOnce:
 		tick.Status = StatusLost // unless it is still running; see below
-	case script.StateTry:
+	case jobscript.StateTry:
 		tick.Status = StatusOpen // until the next attempt, or until no attempts remain
 	default:
 		tick.Status = StatusTaken

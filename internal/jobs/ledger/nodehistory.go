@@ -3,15 +3,15 @@ package ledger
 import (
 	"math"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 )
 
 // A nodeHistory is one node's record of a job, indexed by tick.
 type nodeHistory struct {
-	*script.Job       // nil if the node did not answer
-	dataSince   int64 // the node has data for all later ticks; in ms
-	omittedUpTo int64 // the reply omits ticks up to this time unless they were requested; in ms
-	ticks       map[int64]script.Tick
+	*jobscript.Job       // nil if the node did not answer
+	dataSince      int64 // the node has data for all later ticks; in ms
+	omittedUpTo    int64 // the reply omits ticks up to this time unless they were requested; in ms
+	ticks          map[int64]jobscript.Tick
 }
 
 // newNodeHistory indexes a node's record of a job, and determines since when the node has data.
@@ -20,12 +20,12 @@ type nodeHistory struct {
 // 08:30 has not missed a tick at 08:00. But an older tick record shows that the node already knew
 // the job, so the data then starts with that tick. The data never starts before the node's last
 // restart, or before the newest tick that the node has pruned.
-func newNodeHistory(j *script.Job, newest int) nodeHistory {
+func newNodeHistory(j *jobscript.Job, newest int) nodeHistory {
 	node := nodeHistory{Job: j, dataSince: math.MaxInt64}
 	if j == nil {
 		return node
 	}
-	node.ticks = make(map[int64]script.Tick, len(j.Ticks))
+	node.ticks = make(map[int64]jobscript.Tick, len(j.Ticks))
 	if j.ScheduleSince > 0 {
 		node.dataSince = j.ScheduleSince
 	}

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 )
 
 // exactlyOnce adds that the job has a checkpoint.
@@ -14,25 +14,26 @@ func (n node) exactlyOnce() node {
 }
 
 // reporting adds a replica's report of owed ticks.
-func (n node) reporting(r script.OwedReport) node {
+func (n node) reporting(r jobscript.OwedReport) node {
 	n.stored.Owed = r.String()
 	return n
 }
 
 // skipped adds that Skip has given up the tick of 08:00 at 08:30.
 func (n node) skipped() node {
-	n.stored.GivenUp = script.GivenUp{When: msAt("08:30"),
-		TickList: script.TickList{Times: []int64{tickAt}, Count: 1, Before: tickAt + 1}}.String() + "\n"
+	n.stored.GivenUp = jobscript.GivenUp{When: msAt("08:30"),
+		TickList: jobscript.TickList{Times: []int64{tickAt}, Count: 1, Before: tickAt + 1}}.String() +
+		"\n"
 	return n
 }
 
 // reportAt returns the report of a replica that has just loaded the checkpoint. It counts the owed
 // ticks from first on, which are an interval apart.
-func reportAt(clock, first string, count int, interval time.Duration) script.OwedReport {
-	r := script.OwedReport{Written: msAt(clock), AsOf: msAt(clock)}
+func reportAt(clock, first string, count int, interval time.Duration) jobscript.OwedReport {
+	r := jobscript.OwedReport{Written: msAt(clock), AsOf: msAt(clock)}
 	r.Count = count
 	r.Before = msAt(first) + int64(count)*interval.Milliseconds()
-	for i := range int64(min(count, script.MaxListed)) {
+	for i := range int64(min(count, jobscript.MaxListed)) {
 		r.Times = append(r.Times, msAt(first)+i*interval.Milliseconds())
 	}
 	return r
@@ -40,7 +41,7 @@ func reportAt(clock, first string, count int, interval time.Duration) script.Owe
 
 // attempted returns a tick that a replica has committed for a job with a checkpoint.
 func attempted(due string) storedTick {
-	return committed(due, withCheckpoint).inState(script.StateTry)
+	return committed(due, withCheckpoint).inState(jobscript.StateTry)
 }
 
 func TestWhatAJobWithACheckpointSaysOfATick(t *testing.T) {
@@ -58,7 +59,7 @@ func TestWhatAJobWithACheckpointSaysOfATick(t *testing.T) {
 	neverLoaded := reportAt("08:59", "08:30", 1, 30*time.Minute)
 	neverLoaded.AsOf = 0
 	paused := owing
-	paused.stored.Pause = script.Control{Version: msAt("08:30") * 1000, Since: msAt("08:30")}
+	paused.stored.Pause = jobscript.Control{Version: msAt("08:30") * 1000, Since: msAt("08:30")}
 	manual := failed
 	manual.Record.Owner += ".m"
 	for _, c := range []struct {
@@ -68,9 +69,9 @@ func TestWhatAJobWithACheckpointSaysOfATick(t *testing.T) {
 	}{
 		{"a report names it", thrice(owing), owed},
 		{"a replica without the option has skipped it",
-			thrice(owing.with(committed("08:00", byB).inState(script.StateSkip))), owed},
+			thrice(owing.with(committed("08:00", byB).inState(jobscript.StateSkip))), owed},
 		{"it has succeeded, and a backfill has brought it back",
-			thrice(owing.with(attempted("08:00").ended(script.OutcomeOK))),
+			thrice(owing.with(attempted("08:00").ended(jobscript.OutcomeOK))),
 			owed + "; it succeeded on A before the checkpoint moved back"},
 		{"it has failed with an empty error", thrice(owing.with(attempted("08:00").failedWith(""))),
 			owed + "; next attempt at 2025-11-29 08:00:06 UTC; attempt 1 failed on A: "},
@@ -82,7 +83,7 @@ func TestWhatAJobWithACheckpointSaysOfATick(t *testing.T) {
 		{"the silent nodes may have its commit", []node{owing.with(failed), silent, silent}, failure},
 		{"it is a manual run", thrice(healthy.with(manual.failedWith("timeout"))), failure},
 		{"a replica without the option ran it before the report",
-			thrice(healthy.with(committed("08:00", byB).ended(script.OutcomeOK))),
+			thrice(healthy.with(committed("08:00", byB).ended(jobscript.OutcomeOK))),
 			"succeeded: ran on B for 1s"},
 		{"it has committed, and still runs",
 			thrice(once.reporting(reportAt("08:59", "10:00", 0, time.Hour)).
@@ -123,7 +124,7 @@ func TestWhatAJobOwes(t *testing.T) {
 	stale := reportAt("08:40", "08:30", 1, 30*time.Minute)
 	// The report names the ticks from 08:55:00 to 08:56:39, and only counts another 100.
 	long := once.reporting(reportAt("08:58:20", "08:55", 200, time.Second))
-	lastNamed := attempted("08:56:39").ended(script.OutcomeOK)
+	lastNamed := attempted("08:56:39").ended(jobscript.OutcomeOK)
 	lastNamed.Result.Began = timeAt("08:59")
 	for _, c := range []struct {
 		name       string
@@ -135,7 +136,7 @@ func TestWhatAJobOwes(t *testing.T) {
 		{name: "the ticks that the report names have committed",
 			node: long.with(lastNamed, attempted("08:56:40")), want: "at least 1 tick"},
 		{name: "the replica has stopped counting",
-			node: once.reporting(reportAt("08:59", "08:00", script.MaxCounted, time.Second)),
+			node: once.reporting(reportAt("08:59", "08:00", jobscript.MaxCounted, time.Second)),
 			want: "at least 1000 ticks"},
 		{name: "the reports have stopped", node: once.reporting(stale), want: "1 tick", unattended: true},
 		{name: "the reports have stopped, but the tick runs",

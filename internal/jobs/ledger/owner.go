@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 )
 
 // The owner token of a manual run or a rerun ends in one of these suffixes. The random part of a
@@ -18,8 +18,8 @@ const (
 
 // RequestOwner turns a new owner token into the token of a claim that serves req. The token of a
 // rerun also stores the number of the attempt, and the fencing token that the rerun replaces.
-func RequestOwner(token string, req script.Control) string {
-	if req.Kind == script.ControlRerun {
+func RequestOwner(token string, req jobscript.Control) string {
+	if req.Kind == jobscript.ControlRerun {
 		return fmt.Sprintf("%s.%d.%d%s", token, req.Attempt, req.Replaces, rerunSuffix)
 	}
 	return token + manualSuffix

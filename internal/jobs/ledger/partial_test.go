@@ -3,7 +3,7 @@ package ledger
 import (
 	"testing"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 )
 
 func TestFindTickWithoutARecord(t *testing.T) {
@@ -77,7 +77,7 @@ func TestOnlyAClaimedTickHasAnUndecidedRun(t *testing.T) {
 		want  bool
 	}{
 		{"one node shows a run", []node{
-			intact.with(committed("08:00", byA).inState(script.StateRun)), intact, silent}, true},
+			intact.with(committed("08:00", byA).inState(jobscript.StateRun)), intact, silent}, true},
 		{"the tick waits for catch-up",
 			[]node{intact.waiting(), withDataSince(msAt("08:30")).waiting(), silent}, false},
 	} {

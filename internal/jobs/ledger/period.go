@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -92,7 +92,7 @@ func RecordedOffset(reads []vote.Read) (offset Offset, recorded bool) {
 // to 20 minutes. A new replica that retries or reports the tick of 08:10 writes 20 minutes into the
 // result. By that offset, the tick's period would be 08:10 less 20 minutes, which is 07:50. The
 // period of 08:00 would then seem to have no tick, and could run again.
-func storedOffset(nodes int, tickOn func(node int) script.Tick) Offset {
+func storedOffset(nodes int, tickOn func(node int) jobscript.Tick) Offset {
 	var records, results newestOffset
 	for i := range nodes {
 		t := tickOn(i)
@@ -109,7 +109,7 @@ func storedOffset(nodes int, tickOn func(node int) script.Tick) Offset {
 
 // Offset returns the offset of the tick at a time, in ms.
 func (r Snapshot) Offset(at int64) Offset {
-	return storedOffset(len(r.ticks), func(i int) script.Tick { return r.ticks[i][at] })
+	return storedOffset(len(r.ticks), func(i int) jobscript.Tick { return r.ticks[i][at] })
 }
 
 // Offset returns the offset of a tick in the history.

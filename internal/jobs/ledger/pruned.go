@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -22,17 +22,17 @@ type PrunedSpan struct {
 // Covers reports whether a scheduled time lies within the span.
 func (s PrunedSpan) Covers(at time.Time) bool { return !at.Before(s.At) && !at.After(s.Last) }
 
-var statusByKind = map[string]Status{script.StateMiss: StatusMissed,
-	script.OutcomeLost: StatusLost, script.OutcomeFail: StatusFailed}
+var statusByKind = map[string]Status{jobscript.StateMiss: StatusMissed,
+	jobscript.OutcomeLost: StatusLost, jobscript.OutcomeFail: StatusFailed}
 
 // A spanList has one node's spans, and the times from which that node has displaced none.
 type spanList struct {
 	spans []PrunedSpan
-	since script.SpansSince
+	since jobscript.SpansSince
 }
 
 // totalSince adds up the ticks of the spans that do not end before the time for their kind.
-func (l spanList) totalSince(since script.SpansSince) (ticks int) {
+func (l spanList) totalSince(since jobscript.SpansSince) (ticks int) {
 	for _, s := range l.spans {
 		if !s.Last.Before(sinceOf(since, s.Status)) {
 			ticks += s.Count
@@ -47,7 +47,7 @@ func (l spanList) totalSince(since script.SpansSince) (ticks int) {
 //
 // One node's count is not reliable. A node that was down while ticks were reported as missed counts
 // too few. A node that was down during their reruns counts ticks that have since succeeded.
-func (m *merger) prunedSpans(listed []TickStatus, drop script.Control) spanList {
+func (m *merger) prunedSpans(listed []TickStatus, drop jobscript.Control) spanList {
 	var byNode []spanList
 	for _, n := range m.nodes {
 		// A node without spans stays out of byNode, for two reasons:
@@ -75,7 +75,7 @@ func (m *merger) prunedSpans(listed []TickStatus, drop script.Control) spanList 
 // the ticks of 05:00 to 12:00. C prunes later, and has those of 02:00 to 09:00. All totals are
 // equal, but with C's list the ticks of 10:00 to 12:00 would be in neither a span nor the history.
 func medianList(lists []spanList) spanList {
-	var common script.SpansSince
+	var common jobscript.SpansSince
 	for _, l := range lists {
 		common = laterSince(common, l.since)
 	}
@@ -86,17 +86,17 @@ func medianList(lists []spanList) spanList {
 }
 
 // laterSince returns the later time for each kind of span.
-func laterSince(a, b script.SpansSince) script.SpansSince {
-	return script.SpansSince{
+func laterSince(a, b jobscript.SpansSince) jobscript.SpansSince {
+	return jobscript.SpansSince{
 		Miss: max(a.Miss, b.Miss), Lost: max(a.Lost, b.Lost), Fail: max(a.Fail, b.Fail)}
 }
 
 // spansSince returns the times from which a majority of the nodes has displaced no span.
-func (r Snapshot) spansSince() script.SpansSince {
-	return script.SpansSince{
-		Miss: r.majority(func(j *script.Job) int64 { return j.SpansSince.Miss }),
-		Lost: r.majority(func(j *script.Job) int64 { return j.SpansSince.Lost }),
-		Fail: r.majority(func(j *script.Job) int64 { return j.SpansSince.Fail }),
+func (r Snapshot) spansSince() jobscript.SpansSince {
+	return jobscript.SpansSince{
+		Miss: r.majority(func(j *jobscript.Job) int64 { return j.SpansSince.Miss }),
+		Lost: r.majority(func(j *jobscript.Job) int64 { return j.SpansSince.Lost }),
+		Fail: r.majority(func(j *jobscript.Job) int64 { return j.SpansSince.Fail }),
 	}
 }
 
@@ -104,7 +104,7 @@ func (r Snapshot) spansSince() script.SpansSince {
 // status. Only missed, lost and failed ticks have spans. For any other status, the result is zero.
 func (h JobHistory) SpansSince(status Status) time.Time { return sinceOf(h.spansSince, status) }
 
-func sinceOf(since script.SpansSince, status Status) time.Time {
+func sinceOf(since jobscript.SpansSince, status Status) time.Time {
 	switch status {
 	case StatusMissed:
 		return timeOf(since.Miss)
@@ -124,7 +124,7 @@ func sinceOf(since script.SpansSince, status Status) time.Time {
 // towards the majority in prunedSpans, A's span would be ignored, and the tick would appear neither
 // in the history nor in a span.
 func (m *merger) countAboutToPrune(listed []TickStatus) (nodes int) {
-	isUnlisted := func(t script.Tick) bool {
+	isUnlisted := func(t jobscript.Tick) bool {
 		_, counts := statusByKind[cmp.Or(t.Result.Outcome, t.Record.State)]
 		return counts &&
 			!slices.ContainsFunc(listed, func(l TickStatus) bool { return l.At.UnixMilli() == t.At })
@@ -154,7 +154,7 @@ func total(spans []PrunedSpan) (ticks int) {
 //
 // A span of missed ticks is left out if DropCatchUp has dropped all of its ticks. If only some of
 // them were dropped, the count stays as it is.
-func (n nodeHistory) prunedSpans(listed []TickStatus, drop script.Control) (spans []PrunedSpan) {
+func (n nodeHistory) prunedSpans(listed []TickStatus, drop jobscript.Control) (spans []PrunedSpan) {
 	for _, stored := range n.Pruned {
 		s := PrunedSpan{TickStatus{At: timeOf(stored.First), Status: statusByKind[stored.Kind]},
 			timeOf(stored.Last), stored.Count}
@@ -182,14 +182,14 @@ func (n nodeHistory) prunedSpans(listed []TickStatus, drop script.Control) (span
 // replica reports more than MaxTicks ticks at once, only the newest get a record, and the others
 // are stored as these spans. The argument kind becomes the Kind of each span, and owner is the
 // owner token of the reporting claim.
-func UnrecordedSpans(kind, owner string, ticks []int64) (spans []script.PrunedSpan) {
+func UnrecordedSpans(kind, owner string, ticks []int64) (spans []jobscript.PrunedSpan) {
 	for _, at := range ticks {
 		cause := ""
-		if c := causeOf(owner, at); c != CauseUnknown && kind == script.StateMiss {
+		if c := causeOf(owner, at); c != CauseUnknown && kind == jobscript.StateMiss {
 			cause = strconv.Itoa(int(c))
 		}
 		if len(spans) == 0 || spans[len(spans)-1].Cause != cause {
-			spans = append(spans, script.PrunedSpan{Kind: kind, First: at, Cause: cause})
+			spans = append(spans, jobscript.PrunedSpan{Kind: kind, First: at, Cause: cause})
 		}
 		last := &spans[len(spans)-1]
 		last.Count++

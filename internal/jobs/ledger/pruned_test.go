@@ -5,22 +5,22 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 )
 
 // A node has pruned three missed ticks from 07:00 to 08:00.
 func TestHowManyPrunedTicksAreReported(t *testing.T) {
 	t.Parallel()
 	counted := intact.pruned()
-	counted.stored.Pruned = []script.PrunedSpan{
-		{Kind: script.StateMiss, Count: 3, First: msAt("07:00"), Last: msAt("08:00")}}
+	counted.stored.Pruned = []jobscript.PrunedSpan{
+		{Kind: jobscript.StateMiss, Count: 3, First: msAt("07:00"), Last: msAt("08:00")}}
 	droppedFrom := func(clock string) node {
 		n := counted
-		n.stored.Drop = script.Control{Version: 1, Since: msAt(clock), Until: msAt("08:00") + 1}
+		n.stored.Drop = jobscript.Control{Version: 1, Since: msAt(clock), Until: msAt("08:00") + 1}
 		return n
 	}
-	missed := committed("08:00", byA).inState(script.StateMiss)
-	rerun := counted.with(missed.rerunAt("08:30", byB).ended(script.OutcomeOK))
+	missed := committed("08:00", byA).inState(jobscript.StateMiss)
+	rerun := counted.with(missed.rerunAt("08:30", byB).ended(jobscript.OutcomeOK))
 	for _, c := range []struct {
 		name  string
 		nodes []node
@@ -31,7 +31,7 @@ func TestHowManyPrunedTicksAreReported(t *testing.T) {
 			[]node{counted, intact.pruned(), intact.pruned()}, 0},
 		{"one node still has a tick, which was rerun", []node{counted, counted, rerun}, 2},
 		{"one node still has a success from that period", []node{counted, counted,
-			counted.with(committed("07:20", byA).ended(script.OutcomeOK))}, 3},
+			counted.with(committed("07:20", byA).ended(jobscript.OutcomeOK))}, 3},
 		{"an operator has dropped them", thrice(droppedFrom("07:00")), 0},
 		{"an operator has dropped only the last", thrice(droppedFrom("08:00")), 3},
 	} {
@@ -50,7 +50,7 @@ func TestFullListsOfSpansCountEachFailureSinceTheirStart(t *testing.T) {
 		n := intact.pruned()
 		for h := last - 7; h <= last; h++ {
 			n.stored.Pruned = append(n.stored.Pruned,
-				script.PrunedSpan{Kind: script.OutcomeFail, Count: 1, First: hour(h), Last: hour(h)})
+				jobscript.PrunedSpan{Kind: jobscript.OutcomeFail, Count: 1, First: hour(h), Last: hour(h)})
 		}
 		n.stored.SpansSince.Fail = hour(last-8) + 1
 		return n

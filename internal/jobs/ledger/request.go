@@ -3,7 +3,7 @@ package ledger
 import (
 	"slices"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -47,7 +47,7 @@ type RequestDecision struct {
 // a claim of the request's tick. The argument abandoned is a function of an owner token. It returns
 // true if this process gave up that claim without starting the tick; see [vote.DecideTick].
 func DecideRequest(
-	req script.Control, reads []vote.Read, abandoned func(owner string) bool,
+	req jobscript.Control, reads []vote.Read, abandoned func(owner string) bool,
 ) RequestDecision {
 	if isSuperseded(req, reads) { // Q5
 		return RequestDecision{Verdict: RequestSuperseded}
@@ -92,7 +92,7 @@ func DecideRequest(
 // records from before the request, so its field Knows is true. Knows is false for a node that
 // restarted at 08:31, or has pruned the tick. Such a node may have lost the record of a replica
 // that served this request.
-func readsForRequest(req script.Control, reads []vote.Read) []vote.Read {
+func readsForRequest(req jobscript.Control, reads []vote.Read) []vote.Read {
 	reads = slices.Clone(reads)
 	for i := range reads {
 		r := &reads[i]
@@ -110,7 +110,7 @@ func keepsTick(r vote.Read, at int64) bool { return r.PrunedUpTo < at || r.Owner
 
 // isSuperseded reports whether any node records a rerun that replaces a newer run than req does. If
 // a replica has served req, that rerun may have overwritten the record of req's run.
-func isSuperseded(req script.Control, reads []vote.Read) bool {
+func isSuperseded(req jobscript.Control, reads []vote.Read) bool {
 	return slices.ContainsFunc(reads, func(r vote.Read) bool {
 		_, replaces := parseRerun(r.Owner)
 		return replaces > req.Replaces
@@ -158,7 +158,7 @@ type Answer struct {
 
 // DecideAnswer decides from each node's record of a job whether req has been served. A nil entry is
 // a node that did not answer.
-func DecideAnswer(req script.Control, jobs []*script.Job) Answer {
+func DecideAnswer(req jobscript.Control, jobs []*jobscript.Job) Answer {
 	reads := readsOf(jobs, req.At)
 	for i, r := range reads {
 		reads[i].Granted = r.Time > req.Expires // Q9: after the deadline the node takes no commit
@@ -185,14 +185,14 @@ func noneIsOurs(string) bool { return false }
 
 // readsOf returns each node's record of the tick scheduled at the given time, in ms. It sets
 // Granted for every node that answered, and leaves Knows false.
-func readsOf(jobs []*script.Job, at int64) []vote.Read {
+func readsOf(jobs []*jobscript.Job, at int64) []vote.Read {
 	reads := make([]vote.Read, len(jobs))
 	for i, j := range jobs {
 		if j == nil {
 			continue
 		}
-		var record script.TickRecord
-		if k := slices.IndexFunc(j.Ticks, func(t script.Tick) bool { return t.At == at }); k >= 0 {
+		var record jobscript.TickRecord
+		if k := slices.IndexFunc(j.Ticks, func(t jobscript.Tick) bool { return t.At == at }); k >= 0 {
 			record = j.Ticks[k].Record
 		}
 		reads[i] = vote.Read{Answered: true, Granted: true, Time: j.Time.Milliseconds(),
@@ -226,7 +226,7 @@ func DecideFirstRun(
 //
 // If the rerun's record cannot have been on a majority, the rerun never started. The cutoff is then
 // the token of the run of 08:00, which the rerun was to replace.
-func rerunCutoffs(jobs []*script.Job) (cutoffs map[int64]uint64) {
+func rerunCutoffs(jobs []*jobscript.Job) (cutoffs map[int64]uint64) {
 	for _, j := range jobs {
 		for _, t := range ticksOf(j) {
 			if !IsRerun(t.Record.Owner) {
@@ -248,11 +248,11 @@ func rerunCutoffs(jobs []*script.Job) (cutoffs map[int64]uint64) {
 // hideReplaced returns the nodes' records without the results and attempts that a rerun has
 // replaced. Those have a smaller fencing token than their tick's cutoff; see rerunCutoffs.
 // hideReplaced does not modify jobs.
-func hideReplaced(jobs []*script.Job, cutoffs map[int64]uint64) []*script.Job {
+func hideReplaced(jobs []*jobscript.Job, cutoffs map[int64]uint64) []*jobscript.Job {
 	if len(cutoffs) == 0 {
 		return jobs
 	}
-	visible := make([]*script.Job, len(jobs))
+	visible := make([]*jobscript.Job, len(jobs))
 	for i, j := range jobs {
 		if j == nil {
 			continue
@@ -263,12 +263,12 @@ func hideReplaced(jobs []*script.Job, cutoffs map[int64]uint64) []*script.Job {
 		for k, t := range job.Ticks {
 			switch cutoff := cutoffs[t.At]; {
 			case t.Result.Fencing < cutoff:
-				job.Ticks[k].Result = script.RunResult{}
+				job.Ticks[k].Result = jobscript.RunResult{}
 			// When a tick is reported as lost, each node keeps the last attempt that it knows in
 			// the Err field of the result; see commit.lua. On a node that missed the rerun, that
 			// attempt belongs to the first run. Hide it, or the lost rerun would show the replica
 			// and the number of that attempt.
-			case t.Result.Outcome == script.OutcomeLost && t.LastAttempt().Fencing < cutoff: // Q18
+			case t.Result.Outcome == jobscript.OutcomeLost && t.LastAttempt().Fencing < cutoff: // Q18
 				job.Ticks[k].Result.Err = ""
 			}
 		}

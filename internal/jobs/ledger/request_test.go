@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -26,9 +26,10 @@ var (
 	secondRerun = RequestOwner("ql1:S/x", rerunOf(rerun))
 )
 
-func rerunOf(replaced string) script.Control {
-	return script.Control{ControlKey: script.ControlKey{Kind: script.ControlRerun, At: tickAt},
-		Version: madeAt * 1000, Expires: deadline, Replaces: tokenOf(replaced), Attempt: 2}
+func rerunOf(replaced string) jobscript.Control {
+	return jobscript.Control{
+		ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRerun, At: tickAt},
+		Version:    madeAt * 1000, Expires: deadline, Replaces: tokenOf(replaced), Attempt: 2}
 }
 
 // isAbandoned reports whether the replica under test made a claim and did not start it.
@@ -36,8 +37,8 @@ func isAbandoned(owner string) bool { return owner == ownRerun }
 
 var (
 	hasFirstRun     = intact.record(firstRun)
-	hasFailure      = hasFirstRun.result(firstRun, script.OutcomeFail)
-	hasRetryableRun = hasFirstRun.inState(script.StateTry)
+	hasFailure      = hasFirstRun.result(firstRun, jobscript.OutcomeFail)
+	hasRetryableRun = hasFirstRun.inState(jobscript.StateTry)
 	hasLaterRun     = intact.record(laterRun)
 	hasManualRun    = intact.record(manualRun)
 	hasOwnRerun     = intact.record(ownRerun)
@@ -66,23 +67,23 @@ func (n node) pruned() node {
 
 // closedAsLost adds the result with which closer has closed the attempt laterRun as lost.
 func (n node) closedAsLost() node {
-	attempt := n.result(laterRun, script.OutcomeTry).tick.Result
-	n = n.result(closer, script.OutcomeLost)
+	attempt := n.result(laterRun, jobscript.OutcomeTry).tick.Result
+	n = n.result(closer, jobscript.OutcomeLost)
 	n.tick.Result.Err = attempt.String()
 	return n
 }
 
 // pausedResult adds the result of a tick that was skipped because the job was paused.
 func (n node) pausedResult(owner string) node {
-	n = n.result(owner, script.OutcomeSkip)
-	n.tick.Result.Err = script.StatePause
+	n = n.result(owner, jobscript.OutcomeSkip)
+	n.tick.Result.Err = jobscript.StatePause
 	return n
 }
 
 func TestRequestOwner(t *testing.T) {
 	t.Parallel()
 	token := vote.NewToken("web.1.m")
-	run := script.Control{ControlKey: script.ControlKey{Kind: script.ControlRun}}
+	run := jobscript.Control{ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRun}}
 	type parsed struct {
 		manual, rerun bool
 		attempt       int
@@ -217,18 +218,18 @@ func TestClaimsThatServeNoRequest(t *testing.T) {
 		{"Q12: our own rerun overwrote one of two records",
 			[]node{hasOwnRerun, hasFirstRun, intact}, vote.TickTaken, LateLost, 0},
 		{"Q13: a rerun that promises no result",
-			[]node{hasRerun.inState(script.StateRun), hasRetryableRun, hasRetryableRun},
+			[]node{hasRerun.inState(jobscript.StateRun), hasRetryableRun, hasRetryableRun},
 			vote.TickTaken, LateLost, 0},
 		{"Q13: a manual run", []node{
-			hasManualRun.inState(script.StateTry),
-			hasManualRun.inState(script.StateTry),
+			hasManualRun.inState(jobscript.StateTry),
+			hasManualRun.inState(jobscript.StateTry),
 			intact,
 		}, vote.TickTaken, LateLost, 0},
 		{"a replaced result does not close the tick",
 			[]node{hasRerun, hasRerun, hasFailure}, vote.TickTaken, LateLost, 0},
 		{"a paused tick", []node{
-			hasFirstRun.inState(script.StatePause),
-			hasFirstRun.inState(script.StatePause),
+			hasFirstRun.inState(jobscript.StatePause),
+			hasFirstRun.inState(jobscript.StatePause),
 			intact,
 		}, vote.TickTaken, LateClosed, 0},
 	} {
@@ -258,21 +259,21 @@ func TestStatusAfterOperatorActions(t *testing.T) {
 		want  shownTick
 	}{
 		{"paused", []node{
-			hasFirstRun.inState(script.StatePause),
-			hasFirstRun.inState(script.StatePause),
+			hasFirstRun.inState(jobscript.StatePause),
+			hasFirstRun.inState(jobscript.StatePause),
 			intact,
 		}, shownTick{status: StatusPaused, claim: firstRun, attempt: 1, noReplica: true}},
 		{"paused, by its result",
 			[]node{intact.pausedResult(firstRun), silent, silent},
 			shownTick{status: StatusPaused, claim: firstRun, attempt: 1, noReplica: true}},
 		{"a manual run",
-			[]node{hasManualRun.result(manualRun, script.OutcomeOK), hasManualRun, intact},
+			[]node{hasManualRun.result(manualRun, jobscript.OutcomeOK), hasManualRun, intact},
 			shownTick{status: StatusDone, claim: manualRun, attempt: 1, manual: true}},
 		{"a lost manual run",
 			[]node{hasManualRun, hasManualRun, intact},
 			shownTick{status: StatusLost, claim: manualRun, attempt: 1, manual: true}},
 		{"a finished rerun",
-			[]node{hasRerun.result(rerun, script.OutcomeOK), hasRerun, hasFailure},
+			[]node{hasRerun.result(rerun, jobscript.OutcomeOK), hasRerun, hasFailure},
 			shownTick{status: StatusDone, claim: rerun, attempt: 1, rerun: true}},
 		{"a rerun that cannot have started",
 			[]node{hasRerun, hasFailure, hasFailure},
@@ -296,14 +297,14 @@ func TestStatusAfterOperatorActions(t *testing.T) {
 			[]node{hasRerun, hasRetryableRun, intact},
 			shownTick{status: StatusLost, claim: firstRun, attempt: 1}},
 		{"Q17: the replaced record closed the tick",
-			[]node{hasRerun, hasFirstRun.inState(script.StateMiss), intact},
+			[]node{hasRerun, hasFirstRun.inState(jobscript.StateMiss), intact},
 			shownTick{status: StatusMissed, claim: firstRun, attempt: 1, noReplica: true}},
 		{"Q17: an older record is on a majority",
 			[]node{hasSecondRerun, hasFirstRun, hasFirstRun},
 			shownTick{status: StatusLost, claim: rerun, attempt: 1, noReplica: true}},
 		{"a lost result from before the rerun", []node{
-			hasRerun.inState(script.StateRun),
-			hasRerun.inState(script.StateRun),
+			hasRerun.inState(jobscript.StateRun),
+			hasRerun.inState(jobscript.StateRun),
 			hasFirstRun.closedAsLost(),
 		}, shownTick{status: StatusTaken, claim: rerun, attempt: 2, rerun: true}},
 	} {
@@ -355,9 +356,9 @@ func TestManualRunIsNoScheduledTick(t *testing.T) {
 		t.Errorf("a commit on a minority: got %+v, want no tick", h.Ticks)
 	}
 	jobs := jobsOf(
-		hasManualRun.result(manualRun, script.OutcomeOK),
+		hasManualRun.result(manualRun, jobscript.OutcomeOK),
 		hasManualRun,
-		intact.result(manualRun, script.OutcomeOK),
+		intact.result(manualRun, jobscript.OutcomeOK),
 	)
 	if !WasScheduled(jobs, "every day", tickAt-1000) {
 		t.Error("a manual run hides that an earlier tick was scheduled")
@@ -366,14 +367,14 @@ func TestManualRunIsNoScheduledTick(t *testing.T) {
 
 func TestPausedTickDoesNotHideAFailure(t *testing.T) {
 	t.Parallel()
-	jobs := jobsOf(hasLaterRun.inState(script.StatePause), intact.pausedResult(laterRun))
+	jobs := jobsOf(hasLaterRun.inState(jobscript.StatePause), intact.pausedResult(laterRun))
 	if NewSnapshot(jobs).NewestFailed() {
 		t.Error("a paused tick counts as a failure")
 	}
 	for _, j := range jobs {
-		j.Ticks = append(j.Ticks, script.Tick{At: tickAt - 1000,
-			Result: script.RunResult{Outcome: script.OutcomeFail}})
-		if !NewSnapshot([]*script.Job{j}).NewestFailed() {
+		j.Ticks = append(j.Ticks, jobscript.Tick{At: tickAt - 1000,
+			Result: jobscript.RunResult{Outcome: jobscript.OutcomeFail}})
+		if !NewSnapshot([]*jobscript.Job{j}).NewestFailed() {
 			t.Errorf("%+v hides the failure before it", j.Ticks[0])
 		}
 	}
@@ -400,7 +401,7 @@ func TestStatusFromBeforeAPrunedRerunIsNotShown(t *testing.T) {
 		{"a failure that a restarted node has pruned",
 			[]node{hasFailure, restartedSinceTick.pruned(), restartedSinceTick}, StatusUnknown},
 		{"a success that a majority has pruned", []node{
-			hasFirstRun.result(firstRun, script.OutcomeOK),
+			hasFirstRun.result(firstRun, jobscript.OutcomeOK),
 			intact.pruned(),
 			intact.pruned(),
 		}, StatusDone},
@@ -423,7 +424,7 @@ func TestLostRunWithoutRunLockMayBeRunning(t *testing.T) {
 		want  bool
 	}{
 		{"a lost run without a run lock", []node{
-			hasFirstRun.inState(script.StateRun).closedAsLost(),
+			hasFirstRun.inState(jobscript.StateRun).closedAsLost(),
 			restartedSinceTick.closedAsLost(),
 			restartedSinceTick.closedAsLost(),
 		}, true},
@@ -433,8 +434,8 @@ func TestLostRunWithoutRunLockMayBeRunning(t *testing.T) {
 			restartedSinceTick.closedAsLost(),
 		}, false},
 		{"one node has the result of the run", []node{
-			hasFirstRun.inState(script.StateRun).closedAsLost(),
-			restartedSinceTick.result(firstRun, script.OutcomeOK),
+			hasFirstRun.inState(jobscript.StateRun).closedAsLost(),
+			restartedSinceTick.result(firstRun, jobscript.OutcomeOK),
 			restartedSinceTick.closedAsLost(),
 		}, false},
 	} {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -33,7 +33,7 @@ func (r Snapshot) LacksResult(at int64, description string) (lacks bool) {
 	for i, j := range r.nodes {
 		t, has := r.ticks[i][at]
 		mayBePruned := j != nil && !has && prunedUpTo(j) >= at
-		needsNoResult := t.Record.Owner != "" && !script.PromisesResult(t.Record.State)
+		needsNoResult := t.Record.Owner != "" && !jobscript.PromisesResult(t.Record.State)
 		if mayBePruned || needsNoResult {
 			return false
 		}
@@ -45,7 +45,7 @@ func (r Snapshot) LacksResult(at int64, description string) (lacks bool) {
 // shouldHaveResult reports whether a node's data goes back to before the given scheduled time, in
 // ms. If j.Since is 0, the time of the node's last restart is unknown, and the node may have been
 // emptied just now. The result is then true only if the node stored the schedule before the tick.
-func shouldHaveResult(j *script.Job, description string, at int64) bool {
+func shouldHaveResult(j *jobscript.Job, description string, at int64) bool {
 	hadSchedule := scheduleSince(j, description) < at
 	hasOlderData := j != nil && j.Since > 0 && restoredSince(j) < at
 	return hadSchedule || hasOlderData
@@ -79,7 +79,7 @@ func (r Snapshot) wasHandled(at int64) bool {
 		if j != nil && r.ticks[i][at].At == 0 && restoredSince(j) < at {
 			lacking++
 		}
-		later = later || slices.ContainsFunc(ticksOf(j), func(t script.Tick) bool {
+		later = later || slices.ContainsFunc(ticksOf(j), func(t jobscript.Tick) bool {
 			isWellAfter := at+handledWithin.Milliseconds() < t.At
 			return isWellAfter && t.At < restart && showsActiveReplica(t)
 		})
@@ -95,10 +95,10 @@ func (r Snapshot) wasHandled(at int64) bool {
 //     nodes restarted.
 //   - t was reported as lost, or was rerun. Either may have happened after the restart. A node may
 //     have just a rerun's record or just its result, so both are checked.
-func showsActiveReplica(t script.Tick) bool {
-	skipped := t.Record.State == script.StateSkip || t.Result.Outcome == script.OutcomeSkip
+func showsActiveReplica(t jobscript.Tick) bool {
+	skipped := t.Record.State == jobscript.StateSkip || t.Result.Outcome == jobscript.OutcomeSkip
 	rerun := IsRerun(t.Result.Owner) || IsRerun(t.Record.Owner)
-	return !skipped && t.Result.Outcome != script.OutcomeLost && !rerun
+	return !skipped && t.Result.Outcome != jobscript.OutcomeLost && !rerun
 }
 
 // HasStaleRecord reports whether a node shows the given tick as unfinished, although the tick's run
@@ -111,7 +111,7 @@ func showsActiveReplica(t script.Tick) bool {
 // handledWithin after the run of 08:10 had ended. So the replicas had time to retry or report the
 // tick of 08:00, if that was needed.
 func (r Snapshot) HasStaleRecord(at int64) bool {
-	isOpen := func(ticks map[int64]script.Tick) bool { return ticks[at].IsOpen() }
+	isOpen := func(ticks map[int64]jobscript.Tick) bool { return ticks[at].IsOpen() }
 	if !slices.ContainsFunc(r.ticks, isOpen) {
 		return false
 	}
@@ -141,5 +141,5 @@ func (r Snapshot) RestartedSince(at int64) bool {
 
 // restartTime returns how far back the datasets of a majority of the nodes go, in ms.
 func (r Snapshot) restartTime() int64 {
-	return r.majority(func(j *script.Job) int64 { return j.Since.Milliseconds() })
+	return r.majority(func(j *jobscript.Job) int64 { return j.Since.Milliseconds() })
 }

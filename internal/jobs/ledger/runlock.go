@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"math"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // lockedTicks returns a map with each replica that holds the job's run lock on some node. The value
 // is the scheduled time, in ms, of the tick whose run holds the lock, or 0 if there is no such
 // tick. A nil entry in jobs is a node that did not answer.
-func lockedTicks(jobs []*script.Job) map[string]int64 {
+func lockedTicks(jobs []*jobscript.Job) map[string]int64 {
 	locks := make(map[string]uint64)
 	for _, j := range jobs {
 		if j != nil && j.Holder != "" {
@@ -64,21 +64,23 @@ func (c unfinishedClaim) compare(other unfinishedClaim) int {
 //   - A later run, on any replica, held the run lock and has finished. If the run of 08:00 has
 //     ended, the claim of 07:00 cannot still have the lock. A skipped tick or a run under
 //     OverlapAllow never had the lock, so it rules out no claim.
-func unfinishedClaims(jobs []*script.Job, replica string, lock uint64) (claims []unfinishedClaim) {
+func unfinishedClaims(
+	jobs []*jobscript.Job, replica string, lock uint64,
+) (claims []unfinishedClaim) {
 	open, closed := make(map[int64]uint64), make(map[int64]uint64) // fencing tokens, by tick
 	var lastEnded uint64
 	for _, j := range jobs {
 		for _, t := range ticksOf(j) {
 			status, ended := statusByOutcome[t.Result.Outcome]
 			switch attempt := t.LastAttempt(); {
-			case ended || t.Result.Outcome == script.OutcomeLost:
+			case ended || t.Result.Outcome == jobscript.OutcomeLost:
 				closed[t.At] = math.MaxUint64
 			case closingState(t.Record.State) != "":
 				closed[t.At] = max(closed[t.At], t.Record.Fencing)
 			case t.IsOpen() && vote.Identity(cmp.Or(attempt.Owner, t.Record.Owner)) == replica:
 				open[t.At] = max(open[t.At], cmp.Or(attempt.Fencing, t.Record.Fencing))
 			}
-			if ended && status != StatusSkipped && script.PromisesResult(t.Record.State) {
+			if ended && status != StatusSkipped && jobscript.PromisesResult(t.Record.State) {
 				lastEnded = max(lastEnded, t.Result.Fencing)
 			}
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -25,7 +25,7 @@ func (r Snapshot) ScheduleSince(description string) time.Time {
 	for _, j := range r.nodes {
 		first = min(first, scheduleSince(j, description))
 	}
-	return timeOf(r.majority(func(j *script.Job) int64 {
+	return timeOf(r.majority(func(j *jobscript.Job) int64 {
 		restartedEmpty := j.Since.Milliseconds() > first && !survivedRestart(j)
 		hasOtherSchedule := j.ScheduleSince != 0 && j.Schedule.Description != description
 		if restartedEmpty && !hasOtherSchedule {
@@ -46,16 +46,16 @@ func (r Snapshot) ScheduleSince(description string) time.Time {
 // Stored runs whose tokens have no suffix come without a schedule. So the first condition also
 // counts as met if the job has such a run. This exception ends with the first run that has or
 // promises a result, because that run has stored its schedule.
-func WasScheduled(jobs []*script.Job, description string, at int64) bool {
+func WasScheduled(jobs []*jobscript.Job, description string, at int64) bool {
 	r := Snapshot{nodes: jobs}
-	var ticks []script.Tick
+	var ticks []jobscript.Tick
 	for _, j := range jobs {
 		ticks = append(ticks, ticksOf(j)...)
 	}
-	ticks = slices.DeleteFunc(ticks, func(t script.Tick) bool { // a manual run replaces no tick
+	ticks = slices.DeleteFunc(ticks, func(t jobscript.Tick) bool { // a manual run replaces no tick
 		return IsManual(t.Record.Owner) || IsManual(t.Result.Owner)
 	})
-	if slices.ContainsFunc(ticks, func(t script.Tick) bool {
+	if slices.ContainsFunc(ticks, func(t jobscript.Tick) bool {
 		hasEnded := t.At == at && t.Result.Outcome != ""
 		return t.At > at || hasEnded
 	}) {
@@ -66,15 +66,16 @@ func WasScheduled(jobs []*script.Job, description string, at int64) bool {
 	}
 	var ran, storesSchedule bool
 	for _, t := range ticks {
-		storesNothingElse := t.Record.State == script.StateRun && lacksSuffix(t.Record.Owner)
+		storesNothingElse := t.Record.State == jobscript.StateRun && lacksSuffix(t.Record.Owner)
 		ran = ran || storesNothingElse
-		storesSchedule = storesSchedule || t.Result.Outcome != "" || script.PromisesResult(t.Record.State)
+		storesSchedule = storesSchedule || t.Result.Outcome != "" ||
+			jobscript.PromisesResult(t.Record.State)
 	}
 	return ran && !storesSchedule
 }
 
 // scheduleSince returns the time since which a node has stored the schedule, in ms, or MaxInt64.
-func scheduleSince(j *script.Job, description string) int64 {
+func scheduleSince(j *jobscript.Job, description string) int64 {
 	if j == nil || j.ScheduleSince == 0 || j.Schedule.Description != description {
 		return math.MaxInt64
 	}
@@ -82,7 +83,7 @@ func scheduleSince(j *script.Job, description string) int64 {
 }
 
 // survivedRestart reports whether a node's record of the job predates the node's last restart.
-func survivedRestart(j *script.Job) bool {
+func survivedRestart(j *jobscript.Job) bool {
 	return j.ScheduleSince > 0 &&
 		j.ScheduleSince < j.Since.Milliseconds()
 }
@@ -93,7 +94,7 @@ func survivedRestart(j *script.Job) bool {
 // Suppose that a node restarts at 08:30, and loads its data from disk. If it has a schedule that
 // was stored at 07:00, it has also loaded the job's ticks since 07:00. If the node never knew the
 // job, only j.KeptSince says how far back the loaded data goes.
-func restoredSince(j *script.Job) int64 {
+func restoredSince(j *jobscript.Job) int64 {
 	since := j.Since.Milliseconds()
 	if survivedRestart(j) { // the schedule shares a hash with the ticks
 		since = j.ScheduleSince
@@ -107,7 +108,7 @@ func restoredSince(j *script.Job) int64 {
 // IsNewSince reports whether no node has a schedule or a tick of the job from before the given
 // time.
 func (r Snapshot) IsNewSince(at time.Time) bool {
-	return !slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
+	return !slices.ContainsFunc(r.nodes, func(j *jobscript.Job) bool {
 		if j == nil {
 			return false
 		}
@@ -129,7 +130,9 @@ func (r Snapshot) IsNewSince(at time.Time) bool {
 //   - It has a schedule or a tick from more than twice maxTTL before 08:00:10.
 //   - Or it has a run that began more than a second before 08:00:10.
 func (r Snapshot) FirstVoteTime(maxTTL time.Duration) time.Time {
-	votes := timeOf(r.majority(func(j *script.Job) int64 { return (j.Since + maxTTL).Milliseconds() }))
+	votes := timeOf(r.majority(func(j *jobscript.Job) int64 {
+		return (j.Since + maxTTL).Milliseconds()
+	}))
 	if !r.IsNewSince(votes.Add(-2 * maxTTL)) {
 		return time.Time{}
 	}
@@ -149,7 +152,7 @@ func (r Snapshot) FirstVoteTime(maxTTL time.Duration) time.Time {
 //
 // The result has the two schedules in sorted order. On the nodes, their order depends on which was
 // written last.
-func mergeConflicts(jobs []*script.Job) (newest script.ScheduleConflict) {
+func mergeConflicts(jobs []*jobscript.Job) (newest jobscript.ScheduleConflict) {
 	nodes := 0
 	for _, j := range jobs {
 		if j != nil && j.Conflict.InForce() {
@@ -160,7 +163,7 @@ func mergeConflicts(jobs []*script.Job) (newest script.ScheduleConflict) {
 		}
 	}
 	if nodes < vote.Majority(len(jobs)) {
-		return script.ScheduleConflict{}
+		return jobscript.ScheduleConflict{}
 	}
 	for i, side := range newest.Sides {
 		newest.Sides[i].Replica = storedText(side.Replica)

@@ -4,38 +4,38 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 )
 
 func TestHasStaleRecord(t *testing.T) {
 	t.Parallel()
 	const minute = 60_000
-	tick := func(at int64, outcome string, took time.Duration) script.Tick {
+	tick := func(at int64, outcome string, took time.Duration) jobscript.Tick {
 		token := uint64(at * minute * 1000)
-		return script.Tick{At: at * minute, Record: script.TickRecord{Fencing: token,
-			State: script.StateOnce},
-			Result: script.RunResult{Fencing: token, Outcome: outcome, Took: took}}
+		return jobscript.Tick{At: at * minute, Record: jobscript.TickRecord{Fencing: token,
+			State: jobscript.StateOnce},
+			Result: jobscript.RunResult{Fencing: token, Outcome: outcome, Took: took}}
 	}
-	ran := func(at int64) script.Tick { return tick(at, script.OutcomeOK, 0) }
-	open, retry := tick(1, "", 0), tick(1, script.OutcomeTry, 0)
+	ran := func(at int64) jobscript.Tick { return tick(at, jobscript.OutcomeOK, 0) }
+	open, retry := tick(1, "", 0), tick(1, jobscript.OutcomeTry, 0)
 	retry.Result.Fencing = ran(4).Result.Fencing
-	restarted := &script.Job{Since: 10 * time.Minute}
+	restarted := &jobscript.Job{Since: 10 * time.Minute}
 	for name, c := range map[string]struct {
-		ticks []script.Tick
+		ticks []jobscript.Tick
 		want  bool
 	}{
-		"two later runs, well apart":    {[]script.Tick{open, ran(2), ran(5)}, true},
-		"there is no record":            {[]script.Tick{ran(2), ran(5)}, false},
-		"no later run":                  {[]script.Tick{open}, false},
-		"it may have ended just before": {[]script.Tick{open, ran(8), ran(9)}, false},
-		"one was skipped": {[]script.Tick{open, tick(2, script.OutcomeSkip, 0),
+		"two later runs, well apart":    {[]jobscript.Tick{open, ran(2), ran(5)}, true},
+		"there is no record":            {[]jobscript.Tick{ran(2), ran(5)}, false},
+		"no later run":                  {[]jobscript.Tick{open}, false},
+		"it may have ended just before": {[]jobscript.Tick{open, ran(8), ran(9)}, false},
+		"one was skipped": {[]jobscript.Tick{open, tick(2, jobscript.OutcomeSkip, 0),
 			ran(5)}, false},
-		"one came after the restart":       {[]script.Tick{open, ran(2), ran(11)}, false},
-		"one came before its last attempt": {[]script.Tick{retry, ran(2), ran(5)}, false},
-		"its next attempt had to wait": {[]script.Tick{open,
-			tick(2, script.OutcomeOK, 2*time.Minute), ran(5)}, false},
+		"one came after the restart":       {[]jobscript.Tick{open, ran(2), ran(11)}, false},
+		"one came before its last attempt": {[]jobscript.Tick{retry, ran(2), ran(5)}, false},
+		"its next attempt had to wait": {[]jobscript.Tick{open,
+			tick(2, jobscript.OutcomeOK, 2*time.Minute), ran(5)}, false},
 	} {
-		if got := snapshotOf(&script.Job{Ticks: c.ticks}, restarted,
+		if got := snapshotOf(&jobscript.Job{Ticks: c.ticks}, restarted,
 			restarted).HasStaleRecord(minute); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
@@ -46,8 +46,8 @@ func TestHasStaleRecord(t *testing.T) {
 // is as old as the tick.
 func TestRunOfTheFirstReleaseShowsThatATickWasScheduled(t *testing.T) {
 	t.Parallel()
-	oldRun := committed("06:00", withoutSuffix).inState(script.StateRun)
-	oldSkip := committed("05:00", withoutSuffix).inState(script.StateSkip)
+	oldRun := committed("06:00", withoutSuffix).inState(jobscript.StateRun)
+	oldSkip := committed("05:00", withoutSuffix).inState(jobscript.StateSkip)
 	for _, c := range []struct {
 		name  string
 		ticks []storedTick
@@ -57,7 +57,7 @@ func TestRunOfTheFirstReleaseShowsThatATickWasScheduled(t *testing.T) {
 		{"the first release has run it", []storedTick{oldRun}, true},
 		{"the first release has skipped a tick, and then run one", []storedTick{oldRun, oldSkip}, true},
 		{"a release that stores schedules has run it too",
-			[]storedTick{oldRun, committed("07:00", byA).ended(script.OutcomeOK)}, false},
+			[]storedTick{oldRun, committed("07:00", byA).ended(jobscript.OutcomeOK)}, false},
 	} {
 		jobs := jobsOf(thrice(emptiedAt("01:00").with(c.ticks...))...)
 		if got := WasScheduled(jobs, "every day", tickAt); got != c.want {
@@ -75,7 +75,7 @@ func TestScheduleReplaced(t *testing.T) {
 	wasDaily := func(since, until string) node {
 		n := hourly
 		n.stored.ScheduleSince = msAt(until)
-		n.stored.Former = []script.FormerSchedule{
+		n.stored.Former = []jobscript.FormerSchedule{
 			{Since: msAt(since), Until: msAt(until), Description: "every day"}}
 		return n
 	}

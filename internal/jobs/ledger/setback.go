@@ -3,7 +3,7 @@ package ledger
 import (
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 )
 
 // MinSetback is how far the nodes' clocks must have been set back before an operator is warned.
@@ -20,7 +20,7 @@ const MinSetback = time.Minute
 // they are wrong now, ignoring the records would repeat ticks. So replicas only warn, and leave it
 // to an operator to clear the records.
 func (r Snapshot) BlockedUntil() time.Time {
-	until := -r.majority(func(j *script.Job) int64 { return -blockedUntil(j) })
+	until := -r.majority(func(j *jobscript.Job) int64 { return -blockedUntil(j) })
 	if until <= 0 {
 		return time.Time{}
 	}
@@ -28,7 +28,7 @@ func (r Snapshot) BlockedUntil() time.Time {
 }
 
 // blockedUntil is BlockedUntil for one node, in ms.
-func blockedUntil(j *script.Job) int64 {
+func blockedUntil(j *jobscript.Job) int64 {
 	until := max(j.PrunedUpTo, j.Since.Milliseconds()) // Since has the mark of deleted records
 	for _, t := range j.Ticks {
 		until = max(until, t.At)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -17,8 +17,8 @@ type Snapshot struct {
 	// then counts as having data for all ticks since it was last empty.
 	TrustRestored bool
 
-	nodes   []*script.Job // nil for a node that did not answer
-	ticks   []map[int64]script.Tick
+	nodes   []*jobscript.Job // nil for a node that did not answer
+	ticks   []map[int64]jobscript.Tick
 	cutoffs map[int64]uint64 // see rerunCutoffs
 }
 
@@ -28,12 +28,12 @@ const MaxTicks = 100
 
 // NewSnapshot indexes each node's record of a job. A nil entry is a node that did not answer.
 // Results that a rerun has replaced are left out.
-func NewSnapshot(jobs []*script.Job) Snapshot {
+func NewSnapshot(jobs []*jobscript.Job) Snapshot {
 	cutoffs := rerunCutoffs(jobs)
 	jobs = hideReplaced(jobs, cutoffs)
-	r := Snapshot{nodes: jobs, ticks: make([]map[int64]script.Tick, len(jobs)), cutoffs: cutoffs}
+	r := Snapshot{nodes: jobs, ticks: make([]map[int64]jobscript.Tick, len(jobs)), cutoffs: cutoffs}
 	for i, j := range jobs {
-		r.ticks[i] = make(map[int64]script.Tick)
+		r.ticks[i] = make(map[int64]jobscript.Tick)
 		for _, t := range ticksOf(j) {
 			r.ticks[i][t.At] = t
 		}
@@ -41,7 +41,7 @@ func NewSnapshot(jobs []*script.Job) Snapshot {
 	return r
 }
 
-func ticksOf(j *script.Job) []script.Tick {
+func ticksOf(j *jobscript.Job) []jobscript.Tick {
 	if j == nil {
 		return nil
 	}
@@ -50,7 +50,7 @@ func ticksOf(j *script.Job) []script.Tick {
 
 // Answered reports whether a majority of the nodes has answered.
 func (r Snapshot) Answered() bool {
-	return r.majority(func(*script.Job) int64 { return 0 }) != math.MaxInt64
+	return r.majority(func(*jobscript.Job) int64 { return 0 }) != math.MaxInt64
 }
 
 // PrunedUpTo returns the time up to which old ticks may be absent from the snapshot, because the
@@ -62,7 +62,7 @@ func (r Snapshot) PrunedUpTo() time.Time { return timeOf(r.majority(prunedUpTo))
 //
 // A reply with MaxTicks ticks may be cut off. If the last of them is that of 08:30, the node may
 // still store the tick of 08:00.
-func prunedUpTo(j *script.Job) int64 {
+func prunedUpTo(j *jobscript.Job) int64 {
 	if len(j.Ticks) < MaxTicks {
 		return j.PrunedUpTo
 	}
@@ -72,7 +72,7 @@ func prunedUpTo(j *script.Job) int64 {
 // majority returns the smallest limit such that valueOf is at most that limit on a majority of the
 // nodes. For three nodes with the values 1, 5 and 9, it returns 5. It returns MaxInt64 if no
 // majority answered.
-func (r Snapshot) majority(valueOf func(*script.Job) int64) int64 {
+func (r Snapshot) majority(valueOf func(*jobscript.Job) int64) int64 {
 	all := make([]int64, len(r.nodes))
 	for i, j := range r.nodes {
 		all[i] = math.MaxInt64
@@ -113,10 +113,10 @@ func (r Snapshot) Tick(at int64, granted vote.Set) []LateRead {
 			Fencing: t.Record.Fencing, Since: since, PrunedUpTo: prunedUpTo(j)}}
 		switch t.Result.Outcome {
 		case "":
-		case script.OutcomeTry:
+		case jobscript.OutcomeTry:
 			reads[i].Attempt = t.Result.Attempt
 			reads[i].Again = t.Result.Owner
-		case script.OutcomeLost:
+		case jobscript.OutcomeLost:
 			reads[i].Lost = t.Result.Owner
 		default:
 			reads[i].Ended = true
@@ -227,7 +227,7 @@ func (r Snapshot) RunLockTTL(replica string) (ttl time.Duration) {
 // node that missed the rerun still names A. If that record counted, a run lock that A holds for a
 // later tick would seem to belong to the rerun. That would delay the report of the rerun as lost.
 func (r Snapshot) HasRecord(at int64, replica string) bool {
-	return slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool {
+	return slices.ContainsFunc(r.ticks, func(ticks map[int64]jobscript.Tick) bool {
 		owner := cmp.Or(ticks[at].LastAttempt().Owner, ticks[at].Record.Owner)
 		token := cmp.Or(ticks[at].LastAttempt().Fencing, ticks[at].Record.Fencing)
 		// The check of owner is only a precaution. Without it, a node that has no record would
@@ -245,7 +245,7 @@ func (r Snapshot) HasRecord(at int64, replica string) bool {
 func (r Snapshot) HasRunAfter(at int64) bool { return len(r.runsAfter(at)) > 0 }
 
 // runsAfter returns the runs that HasRunAfter checks for, once for each node that has them.
-func (r Snapshot) runsAfter(at int64) (runs []script.RunResult) {
+func (r Snapshot) runsAfter(at int64) (runs []jobscript.RunResult) {
 	var attempt uint64
 	for _, ticks := range r.ticks {
 		attempt = max(attempt, ticks[at].Record.Fencing, ticks[at].LastAttempt().Fencing)
@@ -270,8 +270,8 @@ func (r Snapshot) runsAfter(at int64) (runs []script.RunResult) {
 // the tick of 08:10, while the run of 08:00 continues. If HasRunAfter counted the run of 08:10, a
 // scan would conclude that the run of 08:00 no longer holds the lock, and would report it as lost.
 func (r Snapshot) mayOverlap(at int64) bool {
-	return slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool {
-		return ticks[at].Record.State == script.StateRun
+	return slices.ContainsFunc(r.ticks, func(ticks map[int64]jobscript.Tick) bool {
+		return ticks[at].Record.State == jobscript.StateRun
 	})
 }
 
@@ -281,7 +281,7 @@ func (r Snapshot) mayOverlap(at int64) bool {
 // The scheduler removes a job some time after the job's last tick. If NewestFailed is true, the
 // scheduler waits longer, so that an operator sees the alert.
 func (r Snapshot) NewestFailed() bool {
-	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
+	return slices.ContainsFunc(r.nodes, func(j *jobscript.Job) bool {
 		ticks := ticksOf(j)
 		for len(ticks) > 0 && isPaused(ticks[0]) {
 			ticks = ticks[1:]
@@ -291,21 +291,21 @@ func (r Snapshot) NewestFailed() bool {
 }
 
 // isUnsuccessful reports whether a node records a tick as missed, failed or lost.
-func isUnsuccessful(t script.Tick) bool {
-	return t.Record.State == script.StateMiss ||
-		t.Result.Outcome == script.OutcomeFail || t.Result.Outcome == script.OutcomeLost
+func isUnsuccessful(t jobscript.Tick) bool {
+	return t.Record.State == jobscript.StateMiss ||
+		t.Result.Outcome == jobscript.OutcomeFail || t.Result.Outcome == jobscript.OutcomeLost
 }
 
 // isPaused reports whether a node records a tick as paused.
-func isPaused(t script.Tick) bool {
-	byResult := t.Result.Outcome == script.OutcomeSkip && t.Result.Err == script.StatePause
-	return t.Record.State == script.StatePause || byResult // a node can have missed either write
+func isPaused(t jobscript.Tick) bool {
+	byResult := t.Result.Outcome == jobscript.OutcomeSkip && t.Result.Err == jobscript.StatePause
+	return t.Record.State == jobscript.StatePause || byResult // a node can have missed either write
 }
 
 // HasNewerReplica reports whether a replica with this job started after the given time, in ms. That
 // replica may have stopped since. A start in the future comes from a wrong clock and is ignored.
 func (r Snapshot) HasNewerReplica(started int64) bool {
-	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
+	return slices.ContainsFunc(r.nodes, func(j *jobscript.Job) bool {
 		return j != nil && j.Started > started && j.Started <= j.Time.Milliseconds()
 	})
 }
@@ -317,8 +317,8 @@ func (r Snapshot) HasNewerReplica(started int64) bool {
 // the same replica has started the tick of 08:10, the lock belongs to the run of 08:10. A tick that
 // another replica has started says nothing about the lock.
 func (r Snapshot) RunsLaterTick(at int64, replica string) bool {
-	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
-		return slices.ContainsFunc(ticksOf(j), func(t script.Tick) bool {
+	return slices.ContainsFunc(r.nodes, func(j *jobscript.Job) bool {
+		return slices.ContainsFunc(ticksOf(j), func(t jobscript.Tick) bool {
 			return t.At > at && t.IsOpen() && vote.Identity(t.Record.Owner) == replica
 		})
 	})

@@ -4,32 +4,32 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-func snapshotOf(nodes ...*script.Job) Snapshot { return NewSnapshot(nodes) }
+func snapshotOf(nodes ...*jobscript.Job) Snapshot { return NewSnapshot(nodes) }
 
 func TestRunLockHolder(t *testing.T) {
 	t.Parallel()
-	has := func(holder string) *script.Job {
-		return &script.Job{Time: time.Hour, Since: time.Second, Holder: holder}
+	has := func(holder string) *jobscript.Job {
+		return &jobscript.Job{Time: time.Hour, Since: time.Second, Holder: holder}
 	}
-	young := &script.Job{Time: time.Hour, Since: time.Hour - time.Second}
+	young := &jobscript.Job{Time: time.Hour, Since: time.Hour - time.Second}
 	const a, b = "ql1:a/1", "ql1:b/1"
 	for _, c := range []struct {
 		name   string
-		nodes  []*script.Job
+		nodes  []*jobscript.Job
 		holder string
 		busy   bool
 	}{
-		{"the run lock is free", []*script.Job{has(""), has(""), has("")}, "", false},
-		{"one replica has it", []*script.Job{has(a), has(a), has("")}, "a", true},
-		{"a leftover key is no lock", []*script.Job{has(a), has(""), has("")}, "", false},
-		{"an unreachable node may have the key", []*script.Job{has(a), has(""), nil}, "a", true},
-		{"a restarted node may have had the key", []*script.Job{has(a), has(""), young}, "a", true},
-		{"one of two has it", []*script.Job{has(a), has(b), nil}, "", true},
-		{"too few answer", []*script.Job{has(""), nil, nil}, "", true},
+		{"the run lock is free", []*jobscript.Job{has(""), has(""), has("")}, "", false},
+		{"one replica has it", []*jobscript.Job{has(a), has(a), has("")}, "a", true},
+		{"a leftover key is no lock", []*jobscript.Job{has(a), has(""), has("")}, "", false},
+		{"an unreachable node may have the key", []*jobscript.Job{has(a), has(""), nil}, "a", true},
+		{"a restarted node may have had the key", []*jobscript.Job{has(a), has(""), young}, "a", true},
+		{"one of two has it", []*jobscript.Job{has(a), has(b), nil}, "", true},
+		{"too few answer", []*jobscript.Job{has(""), nil, nil}, "", true},
 	} {
 		if holder, busy := snapshotOf(c.nodes...).RunLockHolder(time.Minute); holder != c.holder ||
 			busy != c.busy {
@@ -53,25 +53,27 @@ func TestLeftoverKeyDoesNotProlongTheRunLockOfAnotherReplica(t *testing.T) {
 
 func TestScheduleSinceAndPrunedUpTo(t *testing.T) {
 	t.Parallel()
-	job := func(scheduleSince, low int64, description string) *script.Job {
-		return &script.Job{ScheduleSince: scheduleSince, PrunedUpTo: low,
-			Schedule: script.StoredSchedule{Description: description}}
+	job := func(scheduleSince, low int64, description string) *jobscript.Job {
+		return &jobscript.Job{ScheduleSince: scheduleSince, PrunedUpTo: low,
+			Schedule: jobscript.StoredSchedule{Description: description}}
 	}
 	full := job(3000, 0, "daily")
 	for at := range int64(MaxTicks) {
-		full.Ticks = append(full.Ticks, script.Tick{At: 9000 - at})
+		full.Ticks = append(full.Ticks, jobscript.Tick{At: 9000 - at})
 	}
 	for _, c := range []struct {
 		name                 string
-		nodes                []*script.Job
+		nodes                []*jobscript.Job
 		scheduleSince, since int64 // in ms; a scheduleSince of 0 means unknown
 	}{
-		{"the second of three", []*script.Job{job(1000, 1, "daily"), job(2000, 2, "daily"),
+		{"the second of three", []*jobscript.Job{job(1000, 1, "daily"), job(2000, 2, "daily"),
 			job(3000, 3, "daily")},
 			2000, 2},
-		{"another schedule does not count", []*script.Job{job(1000, 1, "daily"), job(2000, 2, "hourly"),
-			nil}, 0, 2},
-		{"ticks that were not listed may be stored", []*script.Job{full, full, job(1000, 5, "daily")},
+		{"another schedule does not count",
+			[]*jobscript.Job{job(1000, 1, "daily"), job(2000, 2, "hourly"),
+				nil}, 0, 2},
+		{"ticks that were not listed may be stored",
+			[]*jobscript.Job{full, full, job(1000, 5, "daily")},
 			3000, 9000 - MaxTicks},
 	} {
 		r := snapshotOf(c.nodes...)
@@ -89,7 +91,7 @@ func TestScheduleSinceAndPrunedUpTo(t *testing.T) {
 func TestRunOnABareMajorityStaysUnfinishedIfANodeFails(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		second, third *script.Job
+		second, third *jobscript.Job
 		want          int
 	}{
 		"restarted":      {wiped.job(), intact.job(), 1},
@@ -111,7 +113,7 @@ func TestUnfinished(t *testing.T) {
 		open bool
 	}{
 		"without a result": {intact.record("A"), true},
-		"with a result":    {intact.record("A").timedResult("A", script.OutcomeOK), false},
+		"with a result":    {intact.record("A").timedResult("A", jobscript.OutcomeOK), false},
 	} {
 		r := snapshotOf(jobsOf(c.node, c.node, silent)...)
 		open := c.open
@@ -140,15 +142,15 @@ func TestLacksResultAfterAMajorityLostItsData(t *testing.T) {
 		"the node with data knew the job, and has no tick": {intact, tickAt, true},
 		"the node with data has an unfinished run":         {intact.record("A"), tickAt, true},
 		"an older version ran the tick": {
-			intact.record("A").inState(script.StateRun), tickAt, false},
+			intact.record("A").inState(jobscript.StateRun), tickAt, false},
 		"replicas ran ticks long after the tick in question": {
-			intact.record("A").timedResult("A", script.OutcomeOK), tickAt - 600_000, false},
+			intact.record("A").timedResult("A", jobscript.OutcomeOK), tickAt - 600_000, false},
 		"a later tick is being rerun": {intact.with(rerun), tickAt, true},
 		"the node has only the result of such a rerun": {
-			intact.with(rerun.ended(script.OutcomeOK).withoutRecord()), tickAt, true},
+			intact.with(rerun.ended(jobscript.OutcomeOK).withoutRecord()), tickAt, true},
 		"the node with data has pruned the tick": {intact.pruned(), tickAt, false},
 		"the next tick ran too soon to show that this one was handled": {
-			intact.with(committed("08:01", byA).ended(script.OutcomeOK)), tickAt, true},
+			intact.with(committed("08:01", byA).ended(jobscript.OutcomeOK)), tickAt, true},
 		"no node knew the job":                                {wiped, tickAt, false},
 		"the last node is empty, and has no restart time yet": {unadmitted, tickAt, false},
 	} {
@@ -163,11 +165,11 @@ func TestLacksResultAfterAMajorityLostItsData(t *testing.T) {
 // hold the run lock for a later tick, which must not delay the report of a crashed rerun.
 func TestAReplacedRunIsNoRecordOfItsReplica(t *testing.T) {
 	t.Parallel()
-	first := script.TickRecord{Fencing: 1, State: script.StateOnce, Owner: "ql1:A/1"}
-	rerun := script.TickRecord{Fencing: 2, State: script.StateOnce, Owner: "ql1:B/1.r"}
-	failed := script.RunResult{Fencing: 1, Outcome: script.OutcomeFail, Owner: first.Owner}
-	stale := &script.Job{Ticks: []script.Tick{{At: tickAt, Record: first, Result: failed}}}
-	current := &script.Job{Ticks: []script.Tick{{At: tickAt, Record: rerun}}}
+	first := jobscript.TickRecord{Fencing: 1, State: jobscript.StateOnce, Owner: "ql1:A/1"}
+	rerun := jobscript.TickRecord{Fencing: 2, State: jobscript.StateOnce, Owner: "ql1:B/1.r"}
+	failed := jobscript.RunResult{Fencing: 1, Outcome: jobscript.OutcomeFail, Owner: first.Owner}
+	stale := &jobscript.Job{Ticks: []jobscript.Tick{{At: tickAt, Record: first, Result: failed}}}
+	current := &jobscript.Job{Ticks: []jobscript.Tick{{At: tickAt, Record: rerun}}}
 	if r := snapshotOf(stale, current, current); r.HasRecord(tickAt, "A") || !r.HasRecord(tickAt, "B") {
 		t.Errorf("got a record of A: %v, of B: %v; want only B's", r.HasRecord(tickAt, "A"),
 			r.HasRecord(tickAt, "B"))
@@ -178,14 +180,14 @@ func TestAReplacedRunIsNoRecordOfItsReplica(t *testing.T) {
 // restarted. The record that the rerun replaced must not leave the tick undecided forever.
 func TestARerunIsLostAlthoughItsReplacedRecordPromisesNoResult(t *testing.T) {
 	t.Parallel()
-	read := func(record script.TickRecord) LateRead {
+	read := func(record jobscript.TickRecord) LateRead {
 		return LateRead{Read: vote.Read{Answered: true, Granted: true, Knows: true,
 			Owner: record.Owner, State: record.State, Fencing: record.Fencing}}
 	}
-	paused := read(script.TickRecord{Fencing: 1, State: script.StatePause, Owner: "ql1:A/1"})
+	paused := read(jobscript.TickRecord{Fencing: 1, State: jobscript.StatePause, Owner: "ql1:A/1"})
 	restarted := LateRead{Forgot: true, Read: vote.Read{Answered: true, Granted: true}}
 	for owner, want := range map[string]LateVerdict{"ql1:B/1.r": LateLost, "ql1:B/1": LateUndecided} {
-		run := read(script.TickRecord{Fencing: 2, State: script.StateOnce, Owner: owner})
+		run := read(jobscript.TickRecord{Fencing: 2, State: jobscript.StateOnce, Owner: owner})
 		if got := DecideLate([]LateRead{paused, restarted, run}, noneIsOurs); got != want {
 			t.Errorf("%s: got verdict %v, want %v", owner, got, want)
 		}
@@ -195,7 +197,7 @@ func TestARerunIsLostAlthoughItsReplacedRecordPromisesNoResult(t *testing.T) {
 // This replica's rerun of a paused tick reached one node, and did not start.
 func TestAbandonedRerunDoesNotMakeAPausedTickLost(t *testing.T) {
 	t.Parallel()
-	r := NewSnapshot(jobsOf(hasFirstRun.inState(script.StatePause), hasOwnRerun, silent))
+	r := NewSnapshot(jobsOf(hasFirstRun.inState(jobscript.StatePause), hasOwnRerun, silent))
 	if got := DecideLate(r.Tick(tickAt, 0b111), isAbandoned); got != LateUndecided {
 		t.Errorf("got verdict %v, want %v", got, LateUndecided)
 	}
@@ -212,9 +214,9 @@ func TestWhatALaterTickSaysAboutTheRunLock(t *testing.T) {
 	}{
 		{name: "it runs on A", later: later, runsOnA: true},
 		{name: "B has committed it", later: committed("08:30", byB)},
-		{name: "it has run with the lock", later: later.ended(script.OutcomeOK), ran: true},
+		{name: "it has run with the lock", later: later.ended(jobscript.OutcomeOK), ran: true},
 		{name: "it has run under OverlapAllow",
-			later: later.inState(script.StateRun).ended(script.OutcomeOK)},
+			later: later.inState(jobscript.StateRun).ended(jobscript.OutcomeOK)},
 	} {
 		r := NewSnapshot(jobsOf(thrice(intact.with(committed("08:00", byA), c.later))...))
 		runsOnA, ran := r.RunsLaterTick(tickAt, "A"), r.HasRunAfter(tickAt)

@@ -5,16 +5,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // UnlockedSuffix marks the owner tokens of a job whose runs take no run lock, but store results. It
 // precedes ClaimSuffix. Every claim of the job has the suffix, even a claim that starts no run.
 //
-// Other jobs commit the state script.StateOnce or script.StateTry to say that a result will follow.
-// A run without a run lock must not use those states, because other replicas expect a run lock with
-// them. Such a replica would find no lock, and report the run as lost at once.
+// Other jobs commit the state jobscript.StateOnce or jobscript.StateTry to say that a result will
+// follow. A run without a run lock must not use those states, because other replicas expect a run
+// lock with them. Such a replica would find no lock, and report the run as lost at once.
 const UnlockedSuffix = ".u"
 
 // An UnlockedRun is a run that holds no run lock.
@@ -32,7 +32,7 @@ func (r Snapshot) UnlockedRuns() (runs []UnlockedRun) {
 			// Only StateRun stands for a run. A tick that was committed as missed has the suffix
 			// too, and has no result. Without the check of the state, a scan could report that tick
 			// as a lost run.
-			if t.Record.State != script.StateRun || !isUnlocked(t.Record.Owner) || r.hasResult(t.At) {
+			if t.Record.State != jobscript.StateRun || !isUnlocked(t.Record.Owner) || r.hasResult(t.At) {
 				continue
 			}
 			run := UnlockedRun{timeOf(t.At), t.Record.Fencing}
@@ -51,7 +51,7 @@ func isUnlocked(owner string) bool {
 }
 
 func (r Snapshot) hasResult(at int64) bool {
-	return slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool {
+	return slices.ContainsFunc(r.ticks, func(ticks map[int64]jobscript.Tick) bool {
 		return ticks[at].Result.Outcome != ""
 	})
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -23,20 +23,20 @@ func (r Snapshot) Waiting() []time.Time {
 // WaitingOnAnyNode is like Waiting, but one node is enough.
 func (r Snapshot) WaitingOnAnyNode() []time.Time { return r.listed(waitingOf, 1) }
 
-func waitingOf(j *script.Job) []int64 { return j.Waiting }
+func waitingOf(j *jobscript.Job) []int64 { return j.Waiting }
 
 // WaitingForRun is like Waiting, for the ticks that wait for the previous run to end.
 func (r Snapshot) WaitingForRun() []time.Time {
 	return r.listed(waitingForRunOf, vote.Majority(len(r.nodes)))
 }
 
-func waitingForRunOf(j *script.Job) []int64 { return j.WaitingForRun }
+func waitingForRunOf(j *jobscript.Job) []int64 { return j.WaitingForRun }
 
 // listed returns the ticks that enough nodes list as waiting, oldest first. The argument listOf
 // picks one of a node's two waiting lists, and the argument needed is the minimum number of nodes.
 //
 // A pruned tick is omitted. It may have run, and its record would be gone.
-func (r Snapshot) listed(listOf func(*script.Job) []int64, needed int) (ticks []time.Time) {
+func (r Snapshot) listed(listOf func(*jobscript.Job) []int64, needed int) (ticks []time.Time) {
 	nodes, pruned := make(map[int64]int), r.majority(prunedUpTo)
 	for _, j := range r.nodes {
 		if j == nil {
@@ -55,7 +55,7 @@ func (r Snapshot) listed(listOf func(*script.Job) []int64, needed int) (ticks []
 
 // ListsWaiting reports whether any node has a list of waiting ticks.
 func (r Snapshot) ListsWaiting() bool {
-	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
+	return slices.ContainsFunc(r.nodes, func(j *jobscript.Job) bool {
 		return j != nil && len(j.Waiting)+len(j.WaitingForRun) > 0
 	})
 }

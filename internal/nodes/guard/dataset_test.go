@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobcommand"
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
 	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
@@ -133,7 +134,8 @@ func TestAClaimInTheBatchDoesNotHideThatTheClockWasSetBack(t *testing.T) {
 		const leave = false
 		claim := new(command.AcquireBuffer)
 		c.commands.Acquire(claim, "job", new("owner"), maxTTL, new(uint64(1)))
-		c.commands.AsClaim(claim, maxTTL, server.Now().UnixMilli(), time.Hour, leave)
+		jobcommand.NewBuilder(c.commands).AsClaim(claim, maxTTL, server.Now().UnixMilli(),
+			time.Hour, leave)
 		c.run(c.acquire("k"), redisnode.Call{Guarded: true, Command: &claim.Command})
 		time.Sleep(maxTTL)
 		wantNil(t, c.vote("k"))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobcommand"
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
 	"github.com/quorumlock/quorumlock/internal/nodes/timing"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
@@ -43,7 +44,7 @@ func TestTrialWritesAreRareUntilTheNodeRefusesSomething(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := fakenode.New("a:1")
 		g := newConnectedGroup(node)
-		write := []*script.Command{g.commands.Roster("id", "jobs", time.Minute)}
+		write := []*script.Command{jobcommand.NewBuilder(g.commands).Roster("id", "jobs", time.Minute)}
 		for _, step := range []struct {
 			name    string
 			do      func()

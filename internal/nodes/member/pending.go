@@ -182,12 +182,9 @@ func (round *retryRound) Receive(r *Request, a Answer) {
 // isConfirmedBy reports whether the reply is valid and no request that could set the key is still
 // in transit.
 func (r pendingRelease) isConfirmedBy(reply string) bool {
-	parse := script.ParseRelease
-	switch r.command.Script {
-	case script.Swap:
-		parse = script.ParseSwap
-	case script.Result, script.Announce:
-		parse = script.ParseCommit
+	parse := r.command.Script.Parse
+	if parse == nil {
+		parse = script.ParseRelease
 	}
 	_, err := parse(reply)
 	return err == nil && r.repliesNeeded <= 1
@@ -196,6 +193,5 @@ func (r pendingRelease) isConfirmedBy(reply string) bool {
 // isFutileAfter reports whether r is a result write that has reached the server of another node.
 // Further copies would only load that server.
 func (r pendingRelease) isFutileAfter(err error) bool {
-	s := r.command.Script
-	return (s == script.Result || s == script.Announce) && errors.Is(err, guard.ErrDuplicate)
+	return r.command.Script.OncePerServer && errors.Is(err, guard.ErrDuplicate)
 }

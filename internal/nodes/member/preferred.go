@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -113,13 +112,11 @@ func (p *preferred) holdUntil(m *member, r *Request) time.Duration {
 	if !p.underLoad.Load() || p.has(m.index) || m.sender.rtt.maxInFlight() > 1 {
 		return 0
 	}
-	switch r.command.Script {
-	case script.Acquire, script.Await, script.Release, script.Extend, script.Inspect,
-		script.Result, script.Announce, script.Waiting, script.StoreRetry, script.Owed:
-		nextBatch := m.sender.lastSent + min(maxHoldBack, m.limits.MinorityWait/8)
-		return min(nextBatch, (m.Timestamp(time.Now())+r.deadline)/2)
+	if !r.command.Script.MayWait {
+		return 0
 	}
-	return 0
+	nextBatch := m.sender.lastSent + min(maxHoldBack, m.limits.MinorityWait/8)
+	return min(nextBatch, (m.Timestamp(time.Now())+r.deadline)/2)
 }
 
 // replaceSlow is called when m sends a batch. If m is not preferred, it replaces a preferred node

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobcommand"
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
 	"github.com/quorumlock/quorumlock/internal/nodes/timing"
 	"github.com/quorumlock/quorumlock/internal/protocol/command"
@@ -130,7 +131,7 @@ func TestHowLongARequestIsHeldBack(t *testing.T) {
 		g, m := newHeldBackMember()
 		m.sender.lastSent = 0
 		release := g.commands.Release(new(command.ReleaseBuffer), "k", "t", 0, false)
-		commit := g.commands.Commit("", "", 0, command.CommitParams{})
+		commit := jobcommand.NewBuilder(g.commands).Commit("", "", 0, jobcommand.CommitParams{})
 		for name, tc := range map[string]struct {
 			request Request
 			want    time.Duration

@@ -22,7 +22,7 @@ const (
 	// gets one.
 	maxReadBatches = 4
 	// fieldsPerWeight converts the weight of a read of many jobs to its budget of hash fields. A
-	// tick has two fields. So baseReadWeight covers half of script.MaxJobsPerRead jobs with the
+	// tick has two fields. So baseReadWeight covers half of jobscript.MaxJobsPerRead jobs with the
 	// default history.
 	fieldsPerWeight = 140
 )

@@ -19,15 +19,12 @@ type Builder struct {
 
 	// Arguments that are the same in all commands of the client.
 	nodeKey       any
-	controlKey    any
 	allowance     any // how far a proposed fencing token may be ahead of a node's clock, us
 	floorAge      any // us
 	leaderTickTTL any // ms
 	maxTTL        any // ms
 
-	acquires commonCache[acquireParams]
-	claims   commonCache[claimParams]
-	commits  commonCache[CommitParams]
+	acquires CommonCache[AcquireParams]
 }
 
 // NewBuilder returns a Builder for a client with the given key prefix and MaxTTL.
@@ -36,11 +33,10 @@ func NewBuilder(prefix string, maxTTL time.Duration) *Builder {
 		Keys:          Keys(prefix),
 		seed:          maphash.MakeSeed(),
 		nodeKey:       Keys(prefix).Node(),
-		controlKey:    Keys(prefix).Control(),
 		allowance:     (maxTTL / 2).Microseconds(),
 		floorAge:      floorAge.Microseconds(),
-		leaderTickTTL: ceilMillis(leaderTickTTL),
-		maxTTL:        ceilMillis(maxTTL),
+		leaderTickTTL: CeilMillis(leaderTickTTL),
+		maxTTL:        CeilMillis(maxTTL),
 	}
 	b.largest.Store(newMaxTTLArgs(maxTTL))
 	return b
@@ -58,7 +54,7 @@ type maxTTLArgs struct {
 }
 
 func newMaxTTLArgs(d time.Duration) *maxTTLArgs {
-	return &maxTTLArgs{d, ceilMillis(d), ceilMillis(counterLifetime(d) + counterRenewalStep)}
+	return &maxTTLArgs{d, CeilMillis(d), CeilMillis(counterLifetime(d) + CounterRenewalStep)}
 }
 
 // LargestMaxTTL returns the largest MaxTTL of this client and of all clients that a node has
@@ -91,8 +87,8 @@ func (b *Builder) WaiterChannel(name string) string {
 	return b.Keys.Queue(keyspace.Reserved) + strconv.FormatUint(sum, 36)[13-channelLength:]
 }
 
-// A commonCache keeps the most recent Common, because the next command usually needs the same one.
-type commonCache[P comparable] struct {
+// A CommonCache keeps the most recent Common, because the next command usually needs the same one.
+type CommonCache[P comparable] struct {
 	last atomic.Pointer[cachedCommon[P]]
 }
 
@@ -101,8 +97,8 @@ type cachedCommon[P comparable] struct {
 	script.Common
 }
 
-// get returns the Common for params. It calls build if params differ from those of the last call.
-func (c *commonCache[P]) get(params P, build func() script.Common) *script.Common {
+// Get returns the Common for params. It calls build if params differ from those of the last call.
+func (c *CommonCache[P]) Get(params P, build func() script.Common) *script.Common {
 	last := c.last.Load()
 	if last == nil || last.params != params {
 		last = &cachedCommon[P]{params, build()}
@@ -111,14 +107,14 @@ func (c *commonCache[P]) get(params P, build func() script.Common) *script.Commo
 	return &last.Common
 }
 
-// newCommand makes a command for a script that handles one lock per call. args are all of the
+// New makes a command for a script that handles one lock per call. args are all of the
 // script's keys, followed by all of its arguments.
-func newCommand(s *script.Script, key string, args ...any) *script.Command {
+func New(s *script.Script, key string, args ...any) *script.Command {
 	return &script.Command{Script: s, Key: key, Own: args}
 }
 
-// ceilMillis returns d in milliseconds. It rounds up, because a key may expire later than its
+// CeilMillis returns d in milliseconds. It rounds up, because a key may expire later than its
 // holder expects, but never earlier.
-func ceilMillis(d time.Duration) int64 {
+func CeilMillis(d time.Duration) int64 {
 	return int64((d + time.Millisecond - 1) / time.Millisecond)
 }

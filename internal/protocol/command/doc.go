@@ -4,5 +4,5 @@
 // allocations to matter, so the Builder converts recurring arguments to interface values once, and
 // reuses the arguments that consecutive commands have in common.
 //
-// The package may import keyspace, ledger, script and redisnode.
+// Package jobcommand has the commands of jobs.
 package command

@@ -21,19 +21,13 @@ func counterLifetime(largest time.Duration) time.Duration { return max(time.Hour
 // still gets its locks, but each takes an extra round, because the nodes return different tokens.
 const floorAge = 30 * time.Minute
 
-// counterRenewalStep is added to the TTL of a fencing counter's key. To save work, a node renews
+// CounterRenewalStep is added to the TTL of a fencing counter's key. To save work, a node renews
 // that TTL only when the token changes in a digit before its last ten. Tokens are microseconds, so
 // this happens once in 1e10 us, which is 2 h 47 min.
 //
 // A smaller step would let counters expire sooner. But all clients of a name must use the same
 // step, or a counter could expire while a client with a larger step uses the lock.
-const counterRenewalStep = 1e10 * time.Microsecond
+const CounterRenewalStep = 1e10 * time.Microsecond
 
 // queueTTL is how long a node keeps the wait queue of a lock after a client last joined it.
 const queueTTL = 10 * time.Minute
-
-// ControlTTL is how long a node keeps the control records after the last poll or write.
-const ControlTTL = 30 * 24 * time.Hour
-
-// leaderTickTTL is how long a node keeps the time of a leader's last tick.
-const leaderTickTTL = 7 * 24 * time.Hour

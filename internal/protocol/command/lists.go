@@ -19,8 +19,8 @@ type ListsParams struct {
 // Lists returns the command that records the client's list of nodes and reads all lists.
 func (b *Builder) Lists(p ListsParams) *script.Command {
 	key := b.Keys.Lock(keyspace.Lists)
-	return newCommand(script.Lists, key,
-		key, p.Name, p.Field, p.Date.Milliseconds(), p.Details, ceilMillis(p.Lifetime),
+	return New(script.Lists, key,
+		key, p.Name, p.Field, p.Date.Milliseconds(), p.Details, CeilMillis(p.Lifetime),
 		p.Standing.State, p.Standing.At.Microseconds(), p.Standing.Rival)
 }
 
@@ -36,5 +36,5 @@ func (b *Builder) FindKeys() *script.Command {
 	for _, name := range DataKeys {
 		keys = append(keys, b.Keys.Lock(name))
 	}
-	return newCommand(script.FindKeys, b.Keys.Node(), keys...)
+	return New(script.FindKeys, b.Keys.Node(), keys...)
 }

@@ -20,9 +20,9 @@ type AcquireBuffer struct {
 func (b *Builder) Acquire(
 	buf *AcquireBuffer, name string, token *string, ttl time.Duration, proposed *uint64,
 ) *script.Command {
-	params := acquireParams{ttl, b.largest.Load()}
-	common := b.acquires.get(params, func() script.Common {
-		return b.acquireCommon(params, params.largest.counterTTL)
+	params := b.AcquireParams(ttl)
+	common := b.acquires.Get(params, func() script.Common {
+		return b.AcquireCommon(params, params.largest.counterTTL)
 	})
 	buf.Command = script.Command{Script: script.Acquire, Key: b.Keys.Lock(name), Common: common}
 	buf.counter = b.Keys.Counter(name)
@@ -31,16 +31,21 @@ func (b *Builder) Acquire(
 	return &buf.Command
 }
 
-// acquireParams determine the arguments that an acquire shares with other acquires.
-type acquireParams struct {
+// AcquireParams determine the arguments that an acquire shares with other acquires.
+type AcquireParams struct {
 	ttl     time.Duration
 	largest *maxTTLArgs
 }
 
-// acquireCommon returns the keys and arguments that follow the lock's own in an acquire. more are
+// AcquireParams returns those of an acquire with the given TTL that is sent now.
+func (b *Builder) AcquireParams(ttl time.Duration) AcquireParams {
+	return AcquireParams{ttl, b.largest.Load()}
+}
+
+// AcquireCommon returns the keys and arguments that follow the lock's own in an acquire. more are
 // the additional arguments of a claim, or of a waiting client.
-func (b *Builder) acquireCommon(p acquireParams, counterTTL any, more ...any) script.Common {
-	return script.Common{Keys: []any{b.nodeKey}, Args: append([]any{ceilMillis(p.ttl),
+func (b *Builder) AcquireCommon(p AcquireParams, counterTTL any, more ...any) script.Common {
+	return script.Common{Keys: []any{b.nodeKey}, Args: append([]any{CeilMillis(p.ttl),
 		b.allowance, b.floorAge, counterTTL, "", b.maxTTL, p.largest.millis}, more...)}
 }
 
@@ -54,8 +59,8 @@ type Waiter struct {
 // AsAwait turns the acquire in buf into the acquire of a waiting client.
 func (b *Builder) AsAwait(buf *AcquireBuffer, name string, ttl time.Duration, w Waiter) {
 	largest := b.largest.Load()
-	common := b.acquireCommon(acquireParams{ttl, largest}, largest.counterTTL,
-		w.Channel, w.Since, ceilMillis(queueTTL), w.Gone)
+	common := b.AcquireCommon(AcquireParams{ttl, largest}, largest.counterTTL,
+		w.Channel, w.Since, CeilMillis(queueTTL), w.Gone)
 	common.Keys = append(common.Keys, b.Keys.Queue(name))
 	buf.Script = script.Await
 	buf.Common = &common
@@ -68,7 +73,7 @@ func (b *Builder) Leave(name string, w Waiter, won bool) *script.Command {
 	if !won {
 		event = w.Channel + strconv.FormatInt(w.Since, 10)
 	}
-	return newCommand(script.Leave, key, key, b.Keys.Queue(name), w.Channel, event)
+	return New(script.Leave, key, key, b.Keys.Queue(name), w.Channel, event)
 }
 
 // Extend returns the command that extends a lock if the key still has this owner token. With
@@ -83,13 +88,13 @@ func (b *Builder) Extend(
 	key := b.Keys.Lock(name)
 	return &script.Command{Script: script.Extend, Key: key,
 		Own:    []any{key, b.Keys.Counter(name), token},
-		Common: &script.Common{Args: []any{ceilMillis(ttl), counterTTL}}}
+		Common: &script.Common{Args: []any{CeilMillis(ttl), counterTTL}}}
 }
 
 // Raise returns the command that raises a lock's fencing counter to the fencing token.
 func (b *Builder) Raise(name, token string, fencing uint64) *script.Command {
 	key := b.Keys.Lock(name)
-	return newCommand(script.Raise, key,
+	return New(script.Raise, key,
 		key, b.Keys.Counter(name), token, fencing, b.largest.Load().counterTTL)
 }
 
@@ -115,9 +120,9 @@ func (b *Builder) Release(
 	*c = script.Command{Script: script.Release, Key: b.Keys.Lock(name), Common: releaseNow}
 	switch {
 	case keep > 0 && silent:
-		c.Common = &script.Common{Args: []any{ceilMillis(keep), "silent"}}
+		c.Common = &script.Common{Args: []any{CeilMillis(keep), "silent"}}
 	case keep > 0:
-		c.Common = &script.Common{Args: []any{ceilMillis(keep), ""}}
+		c.Common = &script.Common{Args: []any{CeilMillis(keep), ""}}
 	case silent:
 		c.Common = releaseSilently
 	}
@@ -138,14 +143,14 @@ func (b *Builder) Forget(names []string, floor int64) *script.Command {
 		args[1+len(names)+i] = b.Keys.Counter(name)
 	}
 	args[len(args)-1] = floor
-	return newCommand(script.Forget(len(names)), b.nodeKey.(string), args...)
+	return New(script.Forget(len(names)), b.nodeKey.(string), args...)
 }
 
 // Swap returns the command that changes a lock's owner token. As a vote request, it does so only on
 // a node that may vote.
 func (b *Builder) Swap(name, from, to string, ttl time.Duration) *script.Command {
 	key, largest := b.Keys.Lock(name), b.largest.Load()
-	common := b.acquireCommon(acquireParams{ttl, largest}, largest.counterTTL)
+	common := b.AcquireCommon(AcquireParams{ttl, largest}, largest.counterTTL)
 	return &script.Command{Script: script.Swap, Key: key,
 		Own: []any{key, b.Keys.Counter(name), from, to}, Common: &common}
 }
@@ -153,5 +158,5 @@ func (b *Builder) Swap(name, from, to string, ttl time.Duration) *script.Command
 // Inspect returns the command that reads a lock's holder and fencing counter.
 func (b *Builder) Inspect(name string) *script.Command {
 	key := b.Keys.Lock(name)
-	return newCommand(script.Inspect, key, key, b.Keys.Counter(name))
+	return New(script.Inspect, key, key, b.Keys.Counter(name))
 }

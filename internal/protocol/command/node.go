@@ -28,9 +28,9 @@ func (b *Builder) Admit(a Admission) *script.Command {
 	if a.TrustReplicas {
 		replicas = ""
 	}
-	return newCommand(script.Admit, b.nodeKey.(string), b.nodeKey, b.maxTTL, ceilMillis(a.Extra),
+	return New(script.Admit, b.nodeKey.(string), b.nodeKey, b.maxTTL, CeilMillis(a.Extra),
 		a.Mode, a.State.Identity, a.State.PreviousIdentity, replicas, b.floorAge, a.Process,
-		a.Evicts, a.Stamp, ceilMillis(a.Overlap), a.State.ZeroID, flag(a.State.NeedsReplicas),
+		a.Evicts, a.Stamp, CeilMillis(a.Overlap), a.State.ZeroID, flag(a.State.NeedsReplicas),
 		a.Listed, flag(a.SawOldPrimary))
 }
 
@@ -47,7 +47,7 @@ func flag(set bool) string {
 func (b *Builder) Recount(
 	mode string, extra time.Duration, r redisinfo.Replication, process string,
 ) *script.Command {
-	return newCommand(script.Recount, b.nodeKey.(string), b.nodeKey, mode, ceilMillis(extra),
+	return New(script.Recount, b.nodeKey.(string), b.nodeKey, mode, CeilMillis(extra),
 		r.Identity, r.PreviousIdentity, r.Replicas, process)
 }
 
@@ -55,7 +55,7 @@ func (b *Builder) Recount(
 // Such a node answers, but cannot vote.
 func (b *Builder) Writable() *script.Command {
 	key := b.Keys.Counter(keyspace.WriteProbe)
-	return newCommand(script.Writable, key, key, b.nodeKey)
+	return New(script.Writable, key, key, b.nodeKey)
 }
 
 // Time returns a command that changes nothing and whose reply has the node's time. It extends a

@@ -9,11 +9,11 @@ func (b *Builder) NodeKey() any { return b.nodeKey }
 
 // Sweep returns the command that deletes a page of a node's expired spares.
 func (b *Builder) Sweep() *script.Command {
-	return newCommand(script.Sweep, b.nodeKey.(string), b.nodeKey)
+	return New(script.Sweep, b.nodeKey.(string), b.nodeKey)
 }
 
 // Free returns the command that deletes a lock and its spare, if the lock has this owner token.
 func (b *Builder) Free(name, token string) *script.Command {
 	key := b.Keys.Lock(name)
-	return newCommand(script.Free, key, key, b.Keys.Queue(name), b.nodeKey, token, "0", "")
+	return New(script.Free, key, key, b.Keys.Queue(name), b.nodeKey, token, "0", "")
 }

@@ -1,29 +1,14 @@
-// Package script answers one question: what runs inside Redis? It holds the Lua scripts and parses
-// their replies.
+// Package script answers one question: what runs inside Redis for locks? It holds the Lua scripts
+// and parses their replies. Package jobscript builds the scripts of jobs with the same means.
 //
 // Each script has its own file, whose header comment specifies its keys, arguments and replies, and
 // the fields that it writes. Some files are fragments that are prepended to other scripts. Start
-// with acquire.lua for locks, and with claim.lua and commit.lua for ticks.
+// with acquire.lua.
 //
-// Package keyspace lists the keys. Several scripts write to the hash of a lock or a job:
+// Package keyspace lists the keys. These scripts write to the hash of a lock:
 //
-//	token                   acquire.lua     the fencing counter; forget.lua deletes it
-//	t<time>, from, request  commit.lua      tick records
-//	e<time>                 result.lua      run results
-//	r<time>                 retry.lua       failed calls of a run in progress
-//	plan, zones             plan.lua        the schedule
-//	first, former           former.lua      earlier schedules
-//	writer, conflict        conflict.lua    replicas with different schedules
-//	started                 announce.lua    when the youngest replica started
-//	offsets                 offsets.lua     the offsets from WithSpread
-//	waiting                 waiting.lua     ticks that wait for a run
-//	owed, givenup           owed.lua        reports of a checkpoint
-//	low                     drop.lua        how far the history is pruned
-//	pruned                  pruned.lua      counts of pruned ticks
-//	unrecorded              unrecorded.lua  ticks that were counted without a record
-//	hold                    hold.lua        ticks that must not be pruned
-//	gone                    marks.lua       how far records were evicted
-//	mark, by, asked, prior  confirm.lua     the last tick of a leader
+//	token                   acquire.lua  the fencing counter; forget.lua deletes it
+//	mark, by, asked, prior  confirm.lua  the last tick of a leader
 //
 // A script that uses a lock's key has a second text, for servers that may evict keys. It starts
 // with spare.lua, which describes the spares in ql:node.

@@ -8,8 +8,10 @@ import (
 	"time"
 )
 
+// FieldsText is a fragment that the scripts of jobs use too.
+//
 //go:embed fields.lua
-var fieldsText string
+var FieldsText string
 
 //go:embed lists.lua
 var listsText string
@@ -20,10 +22,10 @@ var findKeysText string
 // Lists records the client's list of nodes, and reads those of all clients. It is not Timed,
 // although its reply has the node's time: a damaged reply must not pass for a clock step, which
 // would cost the node its vote.
-var Lists = usesSpares(newScript("lists", fieldsText+listsText, 1))
+var Lists = New("lists", FieldsText+listsText, 1, UsesSpares)
 
 // FindKeys reports which of four keys exist.
-var FindKeys = newScript("findkeys", findKeysText, 4)
+var FindKeys = New("findkeys", findKeysText, 4)
 
 // The limits of lists.lua.
 const (
@@ -80,9 +82,9 @@ func parseStanding(details string, now time.Duration) Standing {
 
 // ParseLists parses the reply of lists.lua.
 func ParseLists(text string) (ListsReply, error) {
-	head, texts, err := parseTexts(text)
+	head, texts, err := ParseTexts(text)
 	if err != nil || len(texts)%4 != 2 || len(texts)/4 > MaxLists {
-		return ListsReply{}, badReply(text)
+		return ListsReply{}, BadReply(text)
 	}
 	valid := len(texts[0]) <= maxNodeName && !strings.ContainsFunc(texts[0], isNotAlphanumeric)
 	age := func(digits string) time.Duration {
@@ -97,7 +99,7 @@ func ParseLists(text string) (ListsReply, error) {
 			DateAge: age(rest[2]), Details: rest[3], Standing: parseStanding(rest[3], head.Time)})
 	}
 	if !valid {
-		return ListsReply{}, badReply(text)
+		return ListsReply{}, BadReply(text)
 	}
 	return reply, nil
 }
@@ -116,7 +118,7 @@ func isNotAlphanumeric(r rune) bool {
 func ParseFindKeys(text string) ([]bool, error) {
 	digits, ok := strings.CutPrefix(text, "+")
 	if !ok || len(digits) != FindKeys.Keys || strings.Trim(digits, "01") != "" {
-		return nil, badReply(text)
+		return nil, BadReply(text)
 	}
 	exists := make([]bool, len(digits))
 	for i := range exists {

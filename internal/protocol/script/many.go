@@ -23,18 +23,18 @@ type Many struct {
 // MaxMany is the maximum number of locks per call. The node serves no other client during a call.
 const MaxMany = 64
 
-// A shape gives a script's numbers of keys and arguments, in total and per lock.
-type shape struct{ keys, args, ownKeys, ownArgs int }
+// A Shape gives a script's numbers of keys and arguments, in total and per lock.
+type Shape struct{ Keys, Args, OwnKeys, OwnArgs int }
 
-// newScriptWithMany builds a script for one lock, and its Many variant. The text must define the
+// NewWithMany builds a script for one lock, and its Many variant. The text must define the
 // variable head, and a function with the script's name. That function takes the per-lock keys and
 // arguments. It returns the letter of the reply and the part that follows the head.
-func newScriptWithMany(name, text string, s shape) *Script {
-	one := newScript(name, text+fmt.Sprintf(`
+func NewWithMany(name, text string, s Shape, traits ...Trait) *Script {
+	one := New(name, text+fmt.Sprintf(`
 local letter, rest = %s(%s)
 return letter .. head .. rest
-`, name, s.perLockArgs("", "")), s.keys)
-	many := newScript(name+"_many", text+fmt.Sprintf(`
+`, name, s.perLockArgs("", "")), s.Keys)
+	many := New(name+"_many", text+fmt.Sprintf(`
 local replies, count = {head}, 1
 local function take(...)
   local ok, letter, rest = pcall(%s, ...)
@@ -48,20 +48,20 @@ for k = %d, #KEYS - 1, %d do
   a = a + %d
 end
 return replies
-`, name, s.perLockArgs("", ""), s.args, s.keys, s.ownKeys,
-		s.perLockArgs("k + ", "a + "), s.ownArgs), s.keys)
-	one.Many = &Many{Script: *many, OwnKeys: s.ownKeys, OwnArgs: s.ownArgs}
-	return one
+`, name, s.perLockArgs("", ""), s.Args, s.Keys, s.OwnKeys,
+		s.perLockArgs("k + ", "a + "), s.OwnArgs), s.Keys)
+	one.Many = &Many{Script: *many, OwnKeys: s.OwnKeys, OwnArgs: s.OwnArgs}
+	return one.with(traits)
 }
 
 // perLockArgs lists the per-lock keys and arguments as Lua expressions. key and arg are prefixed to
 // the indexes.
-func (s shape) perLockArgs(key, arg string) string {
+func (s Shape) perLockArgs(key, arg string) string {
 	var list []string
-	for i := range s.ownKeys {
+	for i := range s.OwnKeys {
 		list = append(list, fmt.Sprintf("KEYS[%s%d]", key, i+1))
 	}
-	for i := range s.ownArgs {
+	for i := range s.OwnArgs {
 		list = append(list, fmt.Sprintf("ARGV[%s%d]", arg, i+1))
 	}
 	return strings.Join(list, ", ")

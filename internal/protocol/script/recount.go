@@ -9,7 +9,7 @@ import (
 var recountText string
 
 // Recount lowers the number of a node's servers, once its majority has been gone for long enough.
-var Recount = newScript("recount", readText+recountText, 1)
+var Recount = New("recount", ReadText+recountText, 1)
 
 // The letters of Recount, besides Done, Quarantined and WrongDataset.
 const (
@@ -26,18 +26,18 @@ type RecountReply struct {
 
 // ParseRecount parses the reply to Recount.
 func ParseRecount(text string) (RecountReply, error) {
-	head, rest, err := parseHead(text, "+~?g!", withoutTime)
+	head, rest, err := ParseHead(text, "+~?g!", WithoutTime)
 	if err != nil {
 		return RecountReply{}, err
 	}
-	left, rest, err := cutNumber(rest)
+	left, rest, err := CutNumber(rest)
 	if err != nil {
-		return RecountReply{}, badReply(text)
+		return RecountReply{}, BadReply(text)
 	}
-	phaseLeft, rest, err := cutNumber(rest)
+	phaseLeft, rest, err := CutNumber(rest)
 	if err != nil || rest != "" {
-		return RecountReply{}, badReply(text)
+		return RecountReply{}, BadReply(text)
 	}
-	return RecountReply{Letter: head.Letter, Left: toDuration(left, time.Millisecond),
-		PhaseLeft: toDuration(phaseLeft, time.Millisecond)}, nil
+	return RecountReply{Letter: head.Letter, Left: ToDuration(left, time.Millisecond),
+		PhaseLeft: ToDuration(phaseLeft, time.Millisecond)}, nil
 }

@@ -54,7 +54,7 @@ type Reply struct {
 
 // The optional parts of a reply.
 const (
-	withTime, withoutTime       = true, false // the node's clock follows the letter
+	WithTime, WithoutTime       = true, false // the node's clock follows the letter
 	withWaiters, withoutWaiters = true, false // a refusal has the number of waiters ahead
 )
 
@@ -65,19 +65,19 @@ func ParseAcquire(text string) (Reply, error) { return parseAcquire(text, withou
 func ParseAwait(text string) (Reply, error) { return parseAcquire(text, withWaiters) }
 
 func parseAcquire(text string, queued bool) (Reply, error) {
-	reply, rest, err := parseHead(text, "+=-~!", withTime)
+	reply, rest, err := ParseHead(text, "+=-~!", WithTime)
 	if err != nil {
 		return Reply{}, err
 	}
 	if rest, err = parseNode(&reply, rest); err != nil {
-		return Reply{}, badReply(text)
+		return Reply{}, BadReply(text)
 	}
 	switch reply.Letter {
 	case OtherOwner:
 		if queued {
-			before, after, err := cutNumber(rest)
+			before, after, err := CutNumber(rest)
 			if err != nil || before > maxWaitersAhead {
-				return Reply{}, badReply(text)
+				return Reply{}, BadReply(text)
 			}
 			reply.WaitersAhead = int(before)
 			rest = after
@@ -87,15 +87,15 @@ func parseAcquire(text string, queued bool) (Reply, error) {
 		if rest == "" {
 			return reply, nil
 		}
-		counter, rest, err := cutNumber(rest)
+		counter, rest, err := CutNumber(rest)
 		if err != nil || rest != "" {
-			return Reply{}, badReply(text)
+			return Reply{}, BadReply(text)
 		}
 		reply.Counter = uint64(counter)
 		return reply, nil
 	}
 	if rest != "" {
-		return Reply{}, badReply(text)
+		return Reply{}, BadReply(text)
 	}
 	return reply, nil
 }
@@ -106,24 +106,24 @@ func ParseAdmit(text string) (Reply, error) {
 		return Reply{Letter: Exists, Counter: uint64(text[1] - '0')}, nil
 	}
 	if text != "" && text[0] == Unconfirmed {
-		stamp, rest, err := cutNumber(text[1:])
+		stamp, rest, err := CutNumber(text[1:])
 		if err != nil || rest != "" {
-			return Reply{}, badReply(text)
+			return Reply{}, BadReply(text)
 		}
 		return Reply{Letter: Unconfirmed, Stamp: stamp}, nil
 	}
-	reply, rest, err := parseHead(text, "+=f", text != "" && text[0] != TooFewServers)
+	reply, rest, err := ParseHead(text, "+=f", text != "" && text[0] != TooFewServers)
 	if err != nil {
 		return Reply{}, err
 	}
 	if reply.Letter != TooFewServers {
 		if rest, err = parseNode(&reply, rest); err != nil {
-			return Reply{}, badReply(text)
+			return Reply{}, BadReply(text)
 		}
 	}
-	servers, rest, err := cutNumber(rest)
+	servers, rest, err := CutNumber(rest)
 	if err != nil || rest != "" || servers > maxServers {
-		return Reply{}, badReply(text)
+		return Reply{}, BadReply(text)
 	}
 	reply.Servers = int(servers)
 	return reply, nil
@@ -140,39 +140,39 @@ func parseNode(reply *Reply, rest string) (string, error) {
 	var fields [3]int64
 	var err error
 	for i := range fields {
-		if fields[i], rest, err = cutNumber(rest); err != nil {
+		if fields[i], rest, err = CutNumber(rest); err != nil {
 			return "", err
 		}
 	}
-	reply.Since = toDuration(fields[0], time.Microsecond)
-	reply.VotesFrom = toDuration(fields[1], time.Microsecond)
-	reply.MaxTTL = toDuration(fields[2], time.Millisecond)
+	reply.Since = ToDuration(fields[0], time.Microsecond)
+	reply.VotesFrom = ToDuration(fields[1], time.Microsecond)
+	reply.MaxTTL = ToDuration(fields[2], time.Millisecond)
 	return rest, nil
 }
 
 // ParseInspect parses the reply of inspect.lua.
 func ParseInspect(text string) (Reply, error) {
-	reply, rest, err := parseHead(text, "0-", withTime)
+	reply, rest, err := ParseHead(text, "0-", WithTime)
 	if err != nil {
 		return Reply{}, err
 	}
-	counter, rest, err := cutNumber(rest)
+	counter, rest, err := CutNumber(rest)
 	if err != nil {
-		return Reply{}, badReply(text)
+		return Reply{}, BadReply(text)
 	}
 	reply.Counter = uint64(counter)
 	if reply.Letter == OtherOwner {
 		return parseOtherOwner(reply, rest, text)
 	}
 	if rest != "" {
-		return Reply{}, badReply(text)
+		return Reply{}, BadReply(text)
 	}
 	return reply, nil
 }
 
 // ParseSwap parses the reply of swap.lua.
 func ParseSwap(text string) (Reply, error) {
-	reply, rest, err := parseHead(text, "+0-~!", withTime)
+	reply, rest, err := ParseHead(text, "+0-~!", WithTime)
 	if err != nil {
 		return Reply{}, err
 	}
@@ -181,17 +181,17 @@ func ParseSwap(text string) (Reply, error) {
 	case err == nil && reply.Letter == OtherOwner:
 		return parseOtherOwner(reply, rest, text)
 	case err != nil || rest != "":
-		return Reply{}, badReply(text)
+		return Reply{}, BadReply(text)
 	}
 	return reply, nil
 }
 
 // ParseExtend parses the reply of extend.lua.
-func ParseExtend(text string) (Reply, error) { return parseShort(text, withTime) }
+func ParseExtend(text string) (Reply, error) { return ParseShort(text, WithTime) }
 
 // NodeTime returns the node's time from the reply of a timed script, or 0 if the reply has none.
 func NodeTime(text string) time.Duration {
-	reply, _, err := parseHead(text, "+=-0~!e", withTime)
+	reply, _, err := ParseHead(text, "+=-0~!e", WithTime)
 	if err != nil {
 		return 0
 	}
@@ -203,11 +203,12 @@ func ParseRelease(text string) (Reply, error) {
 	if text == ReleasedToWaiter {
 		return Reply{Letter: Done}, nil
 	}
-	return parseShort(text, withoutTime)
+	return ParseShort(text, WithoutTime)
 }
 
-func parseShort(text string, timed bool) (Reply, error) {
-	reply, rest, err := parseHead(text, "+0-", timed)
+// ParseShort parses a reply that says only whether the key was ours, absent or another's.
+func ParseShort(text string, timed bool) (Reply, error) {
+	reply, rest, err := ParseHead(text, "+0-", timed)
 	if err != nil {
 		return Reply{}, err
 	}
@@ -215,27 +216,27 @@ func parseShort(text string, timed bool) (Reply, error) {
 		return parseOtherOwner(reply, rest, text)
 	}
 	if rest != "" {
-		return Reply{}, badReply(text)
+		return Reply{}, BadReply(text)
 	}
 	return reply, nil
 }
 
-// parseHead parses the letter and, if the script is timed, the node's time.
-func parseHead(text, letters string, timed bool) (Reply, string, error) {
+// ParseHead parses the letter and, if the script is timed, the node's time.
+func ParseHead(text, letters string, timed bool) (Reply, string, error) {
 	if text == "" || strings.IndexByte(letters, text[0]) < 0 {
-		return Reply{}, "", badReply(text)
+		return Reply{}, "", BadReply(text)
 	}
 	reply, rest := Reply{Letter: text[0]}, text[1:]
 	if !timed {
 		return reply, rest, nil
 	}
-	sec, rest, err := cutNumber(rest)
+	sec, rest, err := CutNumber(rest)
 	if err != nil || sec > maxSeconds {
-		return Reply{}, "", badReply(text)
+		return Reply{}, "", BadReply(text)
 	}
-	usec, rest, err := cutNumber(rest)
+	usec, rest, err := CutNumber(rest)
 	if err != nil || usec >= 1e6 {
-		return Reply{}, "", badReply(text)
+		return Reply{}, "", BadReply(text)
 	}
 	reply.Time = time.Duration(sec)*time.Second + time.Duration(usec)*time.Microsecond
 	return reply, rest, nil
@@ -249,52 +250,52 @@ func parseOtherOwner(reply Reply, rest, text string) (Reply, error) {
 	if negative {
 		rest = " " + rest[2:]
 	}
-	left, rest, err := cutNumber(rest)
+	left, rest, err := CutNumber(rest)
 	if err != nil || len(rest) < 1 || rest[0] != ' ' {
-		return Reply{}, badReply(text)
+		return Reply{}, BadReply(text)
 	}
 	if negative {
 		left = -left
 	}
-	reply.Left = toDuration(left, time.Millisecond)
+	reply.Left = ToDuration(left, time.Millisecond)
 	reply.Holder = cmp.Or(rest[1:], EmptyToken)
 	return reply, nil
 }
 
-// toDuration returns n units, or the longest time.Duration if that would overflow.
-func toDuration(n int64, unit time.Duration) time.Duration {
+// ToDuration returns n units, or the longest time.Duration if that would overflow.
+func ToDuration(n int64, unit time.Duration) time.Duration {
 	if n > int64(math.MaxInt64/unit) {
 		return math.MaxInt64
 	}
 	return time.Duration(n) * unit
 }
 
-// cutNumber parses a space and a number, and returns the remaining text. More than 16 digits are an
+// CutNumber parses a space and a number, and returns the remaining text. More than 16 digits are an
 // error: Lua cannot represent them exactly, and converting them could overflow.
-func cutNumber(text string) (int64, string, error) { return cutNumberAfter(' ', text) }
+func CutNumber(text string) (int64, string, error) { return CutNumberAfter(' ', text) }
 
-// cutNumberAfter is like cutNumber, with another separator.
-func cutNumberAfter(separator byte, text string) (int64, string, error) {
+// CutNumberAfter is like CutNumber, with another separator.
+func CutNumberAfter(separator byte, text string) (int64, string, error) {
 	if len(text) < 2 || text[0] != separator {
-		return 0, "", badReply(text)
+		return 0, "", BadReply(text)
 	}
 	var n int64
 	i := 1
 	for ; i < len(text) && text[i] >= '0' && text[i] <= '9'; i++ {
 		if i > 16 {
-			return 0, "", badReply(text)
+			return 0, "", BadReply(text)
 		}
 		n = n*10 + int64(text[i]-'0')
 	}
 	if i == 1 {
-		return 0, "", badReply(text)
+		return 0, "", BadReply(text)
 	}
 	return n, text[i:], nil
 }
 
-// badReply returns the error for a reply that none of the scripts produces. It quotes only the
+// BadReply returns the error for a reply that none of the scripts produces. It quotes only the
 // start of the reply, because a hostile node can send any amount of data.
-func badReply(text string) error {
+func BadReply(text string) error {
 	const maxQuoted = 64
 	if len(text) > maxQuoted {
 		text = text[:maxQuoted]

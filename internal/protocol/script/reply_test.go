@@ -1,4 +1,4 @@
-package script
+package script_test
 
 import (
 	"fmt"
@@ -6,17 +6,20 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // parsers maps each script name to its reply parser.
-var parsers = map[string]func(string) (Reply, error){
-	"acquire": ParseAcquire, "extend": ParseExtend, "release": ParseRelease,
-	"admit": ParseAdmit, "inspect": ParseInspect, "commit": ParseCommit,
-	"confirm": ParseConfirmLease,
-	"claim": func(text string) (Reply, error) {
-		reply, info, err := ParseClaim(text)
-		if err != nil && info != (ClaimInfo{}) {
-			return Reply{Letter: '?'}, err
+var parsers = map[string]func(string) (script.Reply, error){
+	"acquire": script.ParseAcquire, "extend": script.ParseExtend, "release": script.ParseRelease,
+	"admit": script.ParseAdmit, "inspect": script.ParseInspect, "commit": jobscript.ParseCommit,
+	"confirm": script.ParseConfirmLease,
+	"claim": func(text string) (script.Reply, error) {
+		reply, info, err := jobscript.ParseClaim(text)
+		if err != nil && info != (jobscript.ClaimInfo{}) {
+			return script.Reply{Letter: '?'}, err
 		}
 		return reply, err
 	},
@@ -27,28 +30,30 @@ func TestParseValidReplies(t *testing.T) {
 	at := 1_764_403_200*time.Second + 123_457*time.Microsecond
 	for _, c := range []struct {
 		script, text string
-		want         Reply
+		want         script.Reply
 	}{
-		{"acquire", "+ 1764403200 123457 0 0 0", Reply{Letter: Done, Time: at}},
+		{"acquire", "+ 1764403200 123457 0 0 0", script.Reply{Letter: script.Done, Time: at}},
 		{"acquire", "+ 1764403200 123457 0 0 0 1764403200123457",
-			Reply{Letter: Done, Time: at, Counter: 1764403200123457}},
-		{"acquire", "= 1764403200 123457 1 2 3 4", Reply{Letter: Ours, Time: at,
+			script.Reply{Letter: script.Done, Time: at, Counter: 1764403200123457}},
+		{"acquire", "= 1764403200 123457 1 2 3 4", script.Reply{Letter: script.Ours, Time: at,
 			Since: time.Microsecond, VotesFrom: 2 * time.Microsecond, MaxTTL: 3 * time.Millisecond,
 			Counter: 4}},
 		{"acquire", "- 1764403200 123457 0 0 0 250 ql1:a b/c",
-			Reply{Letter: OtherOwner, Time: at, Left: 250 * time.Millisecond, Holder: "ql1:a b/c"}},
+			script.Reply{Letter: script.OtherOwner, Time: at, Left: 250 * time.Millisecond,
+				Holder: "ql1:a b/c"}},
 		{"acquire", "- 1764403200 123457 0 0 0 -1 x",
-			Reply{Letter: OtherOwner, Time: at, Left: -time.Millisecond, Holder: "x"}},
-		{"acquire", "~ 1764403200 123457 1 2 3", Reply{Letter: Quarantined, Time: at,
+			script.Reply{Letter: script.OtherOwner, Time: at, Left: -time.Millisecond, Holder: "x"}},
+		{"acquire", "~ 1764403200 123457 1 2 3", script.Reply{Letter: script.Quarantined, Time: at,
 			Since: time.Microsecond, VotesFrom: 2 * time.Microsecond, MaxTTL: 3 * time.Millisecond}},
-		{"acquire", "! 1764403200 123457 0 0 0", Reply{Letter: WrongDataset, Time: at}},
-		{"extend", "+ 1764403200 123457", Reply{Letter: Done, Time: at}},
-		{"extend", "0 1764403200 123457", Reply{Letter: NoKey, Time: at}},
+		{"acquire", "! 1764403200 123457 0 0 0", script.Reply{Letter: script.WrongDataset, Time: at}},
+		{"extend", "+ 1764403200 123457", script.Reply{Letter: script.Done, Time: at}},
+		{"extend", "0 1764403200 123457", script.Reply{Letter: script.NoKey, Time: at}},
 		{"extend", "- 1764403200 123457 9999999999999999 x",
-			Reply{Letter: OtherOwner, Time: at, Left: math.MaxInt64, Holder: "x"}},
-		{"release", "+", Reply{Letter: Done}},
-		{"release", "0", Reply{Letter: NoKey}},
-		{"release", "- 7 ", Reply{Letter: OtherOwner, Left: 7 * time.Millisecond, Holder: EmptyToken}},
+			script.Reply{Letter: script.OtherOwner, Time: at, Left: math.MaxInt64, Holder: "x"}},
+		{"release", "+", script.Reply{Letter: script.Done}},
+		{"release", "0", script.Reply{Letter: script.NoKey}},
+		{"release", "- 7 ", script.Reply{Letter: script.OtherOwner,
+			Left: 7 * time.Millisecond, Holder: script.EmptyToken}},
 	} {
 		got, err := parsers[c.script](c.text)
 		if err != nil || got != c.want {
@@ -86,19 +91,19 @@ func TestParseRejectsInvalidReplies(t *testing.T) {
 
 func TestParseErrorTruncatesTheReply(t *testing.T) {
 	t.Parallel()
-	_, err := ParseAcquire(strings.Repeat("z", 1<<20))
+	_, err := script.ParseAcquire(strings.Repeat("z", 1<<20))
 	if err == nil || len(err.Error()) > 200 {
 		t.Errorf("the error of a reply of 1 MiB has %d bytes, want few", len(fmt.Sprint(err)))
 	}
 }
 
 // formatAcquire is the inverse of ParseAcquire.
-func formatAcquire(r Reply) string {
+func formatAcquire(r script.Reply) string {
 	text := fmt.Sprintf("%c %d %d %d %d %d", r.Letter, r.Time/time.Second,
 		r.Time%time.Second/time.Microsecond, r.Since.Microseconds(), r.VotesFrom.Microseconds(),
 		r.MaxTTL.Milliseconds())
 	switch {
-	case r.Letter == OtherOwner:
+	case r.Letter == script.OtherOwner:
 		text += fmt.Sprintf(" %d %s", r.Left.Milliseconds(), r.Holder)
 	case r.Counter > 0:
 		text += fmt.Sprintf(" %d", r.Counter)
@@ -122,7 +127,7 @@ func FuzzParse(f *testing.F) {
 		for name, parse := range parsers {
 			reply, err := parse(text)
 			if err != nil {
-				if reply != (Reply{}) {
+				if reply != (script.Reply{}) {
 					t.Errorf("%s %q: got an error and also %+v", name, text, reply)
 				}
 				continue
@@ -131,11 +136,11 @@ func FuzzParse(f *testing.F) {
 				t.Errorf("%s %q: a time below zero: %+v", name, text, reply)
 			}
 		}
-		reply, err := ParseAcquire(text)
+		reply, err := script.ParseAcquire(text)
 		if err != nil || reply.MaxTTL == math.MaxInt64 || reply.Left == math.MaxInt64 {
 			return // the value was clamped to fit a time.Duration
 		}
-		again, err := ParseAcquire(formatAcquire(reply))
+		again, err := script.ParseAcquire(formatAcquire(reply))
 		if err != nil || again != reply {
 			t.Errorf("%q is read as %+v, written as %q, and read again as %+v, %v",
 				text, reply, formatAcquire(reply), again, err)

@@ -7,6 +7,9 @@ import (
 	"encoding/hex"
 )
 
+// MaxKeys is the maximum number of keys in one call of a script.
+const MaxKeys = 500
+
 // A Script is a Lua script that Redis can run.
 type Script struct {
 	Name string // the operation; two scripts can have the same name
@@ -18,6 +21,11 @@ type Script struct {
 	Timed     bool // the node's time follows the letter, at least in + and = replies
 	NeedsKey  bool // it acts on a lock key that the node already has
 	Unordered bool // its calls need no order, so many about one key share a round trip
+	MayWait   bool // under load, a node that the majority does not need may get it a little later
+
+	// For a command that is resent in the background until the node confirms it.
+	Parse         func(reply string) (Reply, error) // nil means ParseRelease
+	OncePerServer bool                              // give up if it reaches another node's server
 
 	// Many is the variant for many locks in one call, or nil. In a large batch it saves the node
 	// most of its work, because starting a script costs more than running it.
@@ -55,8 +63,10 @@ var notifyText string
 //go:embed leave.lua
 var leaveText string
 
+// ReadText is a fragment that the scripts of jobs use too.
+//
 //go:embed read.lua
-var readText string
+var ReadText string
 
 //go:embed admit.lua
 var admitText string
@@ -67,75 +77,30 @@ var inspectText string
 //go:embed swap.lua
 var swapText string
 
-//go:embed marks.lua
-var marksText string
-
-//go:embed offsets.lua
-var offsetsText string
-
-//go:embed claim.lua
-var claimText string
-
-//go:embed open.lua
-var openText string
-
-//go:embed drop.lua
-var dropText string
-
-//go:embed commit.lua
-var commitText string
-
-//go:embed ticks.lua
-var ticksText string
-
-//go:embed jobs.lua
-var jobsText string
-
-//go:embed control.lua
-var controlText string
-
-//go:embed confirm.lua
-var confirmText string
-
 //go:embed writable.lua
 var writableText string
 
+// AcquireText defines the function acquire, on which await.lua and the claim of a tick build.
+var AcquireText = maxTTLText + nodeText + acquireText
+
 // Writable checks whether a node would accept a lock.
-var Writable = newScript("writable", writableText, 2)
-
-// ControlRecords reads and writes what operators have asked of jobs.
-var ControlRecords = usesSpares(timed(newScript("control", controlText, 2)))
-
-// The scripts for ticks and leaders. Claim includes the text of acquire.lua.
-var (
-	Claim = usesSpares(timed(newScriptWithMany("claim",
-		maxTTLText+nodeText+acquireText+marksText+fieldsText+offsetsText+claimText,
-		shape{keys: 4, args: 12, ownKeys: 2, ownArgs: 2})))
-	Commit = usesSpares(needsKey(newScriptWithMany("commit",
-		openText+prunedText+dropText+marksText+fieldsText+offsetsText+commitText,
-		shape{keys: 3, args: 8, ownKeys: 2, ownArgs: 2})))
-	Ticks = usesSpares(timed(newScript("ticks",
-		openText+prunedText+marksText+briefText+ticksText, 5)))
-	Jobs = timed(newScript("jobs", jobsText, 1))
-
-	// ConfirmLease needs no order, so the calls for all jobs of a leader share a round trip.
-	ConfirmLease = unordered(*usesSpares(needsKey(timed(newScript("confirm", confirmText, 2)))))
-)
+var Writable = New("writable", writableText, 2)
 
 // The scripts for locks, and Admit, which runs the restart guard's handshake.
 var (
-	Acquire = usesSpares(timed(newScriptWithMany("acquire", maxTTLText+nodeText+acquireText,
-		shape{keys: 3, args: 9, ownKeys: 2, ownArgs: 2})))
-	Await  = usesSpares(timed(newScript("acquire", maxTTLText+nodeText+acquireText+awaitText, 4)))
-	Extend = usesSpares(needsKey(timed(newScriptWithMany("extend", extendText,
-		shape{keys: 2, args: 3, ownKeys: 2, ownArgs: 1}))))
-	Raise   = usesSpares(needsKey(newScript("raise", raiseText, 2)))
-	Release = usesSpares(newScriptWithMany("release", notifyText+releaseText,
-		shape{keys: 2, args: 3, ownKeys: 2, ownArgs: 1}))
-	Leave   = newScript("leave", notifyText+leaveText, 2)
-	Swap    = usesSpares(needsKey(timed(newScript("swap", maxTTLText+nodeText+swapText, 3))))
-	Inspect = usesSpares(timed(newScript("inspect", inspectText, 2)))
-	Admit   = timed(newScript("admit", maxTTLText+readText+admitText, 1))
+	Acquire = NewWithMany("acquire", AcquireText,
+		Shape{Keys: 3, Args: 9, OwnKeys: 2, OwnArgs: 2}, Timed, UsesSpares, MayWait)
+	Await  = New("acquire", AcquireText+awaitText, 4, Timed, UsesSpares, MayWait)
+	Extend = NewWithMany("extend", extendText,
+		Shape{Keys: 2, Args: 3, OwnKeys: 2, OwnArgs: 1}, Timed, NeedsKey, UsesSpares, MayWait)
+	Raise   = New("raise", raiseText, 2, NeedsKey, UsesSpares)
+	Release = NewWithMany("release", notifyText+releaseText,
+		Shape{Keys: 2, Args: 3, OwnKeys: 2, OwnArgs: 1}, UsesSpares, MayWait)
+	Leave = New("leave", notifyText+leaveText, 2)
+	Swap  = New("swap", maxTTLText+nodeText+swapText, 3,
+		Timed, NeedsKey, UsesSpares, ParsedBy(ParseSwap))
+	Inspect = New("inspect", inspectText, 2, Timed, UsesSpares, MayWait)
+	Admit   = New("admit", maxTTLText+ReadText+admitText, 1, Timed)
 )
 
 // Commutes reports whether s leaves a lock with its holder, so that adjacent calls of such scripts
@@ -150,22 +115,32 @@ func SHA1(text string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-func newScript(name, text string, keys int) *Script {
+// New returns the script with the given text and number of keys.
+func New(name, text string, keys int, traits ...Trait) *Script {
 	sha := SHA1(text)
-	return &Script{Name: name, Text: text, SHA: sha, Keys: keys, Arg: sha}
+	return (&Script{Name: name, Text: text, SHA: sha, Keys: keys, Arg: sha}).with(traits)
 }
 
-func timed(s *Script) *Script {
-	s.Timed = true
-	return s
+// A Trait sets a property of a new Script.
+type Trait func(*Script)
+
+// These traits set the fields of the same names. See also UsesSpares.
+var (
+	Timed         Trait = func(s *Script) { s.Timed = true }
+	NeedsKey      Trait = func(s *Script) { s.NeedsKey = true }
+	Unordered     Trait = func(s *Script) { s.Unordered = true }
+	MayWait       Trait = func(s *Script) { s.MayWait = true }
+	OncePerServer Trait = func(s *Script) { s.OncePerServer = true }
+)
+
+// ParsedBy returns the trait that sets Script.Parse.
+func ParsedBy(parse func(string) (Reply, error)) Trait {
+	return func(s *Script) { s.Parse = parse }
 }
 
-func unordered(s Script) *Script {
-	s.Unordered = true
-	return &s
-}
-
-func needsKey(s *Script) *Script {
-	s.NeedsKey = true
+func (s *Script) with(traits []Trait) *Script {
+	for _, set := range traits {
+		set(s)
+	}
 	return s
 }

@@ -12,22 +12,21 @@ const noSparesText = "local spares = false\n"
 var sweepText string
 
 // Sweep deletes the spares that have expired.
-var Sweep = newScript("sweep", sweepText, 1)
+var Sweep = New("sweep", sweepText, 1)
 
 // Free is Release for another client's lock, and takes ql:node as its third key. It deletes the
 // spare under any policy, because the holder still keeps one after a return to noeviction. Its next
 // renewal would restore the key.
-var Free = newScript(Release.Name, Release.WithSpares.Text, Release.Keys+1)
+var Free = New(Release.Name, Release.WithSpares.Text, Release.Keys+1)
 
-// usesSpares gives a script that reads the variable spares its two texts. With one text, each call
-// would have to ask the node whether it keeps spares, and a server with noeviction would pay for
-// them.
-func usesSpares(s *Script) *Script {
-	s.WithSpares = newScript(s.Name, spareText+s.Text, s.Keys)
-	plain := newScript(s.Name, noSparesText+s.Text, s.Keys)
+// UsesSpares is the Trait of a script that reads the variable spares, and gives it its two texts.
+// With one text, each call would have to ask the node whether it keeps spares, and a server with
+// noeviction would pay for them.
+func UsesSpares(s *Script) {
+	s.WithSpares = New(s.Name, spareText+s.Text, s.Keys)
+	plain := New(s.Name, noSparesText+s.Text, s.Keys)
 	s.Text, s.SHA, s.Arg = plain.Text, plain.SHA, plain.Arg
 	if s.Many != nil {
-		usesSpares(&s.Many.Script)
+		UsesSpares(&s.Many.Script)
 	}
-	return s
 }

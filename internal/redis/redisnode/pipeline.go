@@ -177,7 +177,7 @@ func (w *wireBuffer) findMessage(batch *Batch, c *Call) *message {
 }
 
 // keyCounts caches key counts as command arguments, to save an allocation per message.
-var keyCounts = func() (all [max(3*script.MaxMany, 2*script.MaxPeeks+1)]any) {
+var keyCounts = func() (all [script.MaxKeys + 1]any) {
 	for i := range all {
 		all[i] = strconv.Itoa(i)
 	}

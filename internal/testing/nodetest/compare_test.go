@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
@@ -59,7 +60,7 @@ func randomAction(rng *mrand.Rand, keys Keys) (what string, act func(*fixture) s
 	switch rng.IntN(35) {
 	case 29, 30:
 		deadline := []int64{1, farFuture, farFuture}[rng.IntN(3)]
-		return send(CommitRequest(keys, token, tick, number, deadline), script.ParseCommit)
+		return send(CommitRequest(keys, token, tick, number, deadline), jobscript.ParseCommit)
 	case 31, 32, 33, 34:
 		record := randomControl(rng, keys.Name)
 		return fmt.Sprintf("put %+v", record), func(f *fixture) string {
@@ -69,7 +70,7 @@ func randomAction(rng *mrand.Rand, keys Keys) (what string, act func(*fixture) s
 		}
 	case 26, 27, 28:
 		state := []string{"try", "2", "3", "lost"}[rng.IntN(4)]
-		return send(CommitState(keys, token, fmt.Sprint(tick), state, number), script.ParseCommit)
+		return send(CommitState(keys, token, fmt.Sprint(tick), state, number), jobscript.ParseCommit)
 	case 0, 1, 2, 3:
 		return send(randomAcquire(rng, keys, token, number, ttl).Command(), script.ParseAcquire)
 	case 4:
@@ -87,7 +88,7 @@ func randomAction(rng *mrand.Rand, keys Keys) (what string, act func(*fixture) s
 	case 14:
 		return send(Inspect(keys), script.ParseInspect)
 	case 15, 16:
-		return send(Commit(keys, token, tick, number, time.Hour, week), script.ParseCommit)
+		return send(Commit(keys, token, tick, number, time.Hour, week), jobscript.ParseCommit)
 	case 17:
 		return send(ConfirmLease(keys, token, tick, time.Second, week), script.ParseConfirmLease)
 	case 18, 19:
@@ -99,11 +100,11 @@ func randomAction(rng *mrand.Rand, keys Keys) (what string, act func(*fixture) s
 		return send(Await(req, token, int64(number), []string{"", "*"}[rng.IntN(2)]),
 			script.ParseAwait)
 	case 22, 23:
-		result := script.RunResult{Fencing: number, Attempt: 1, Outcome: "ok",
+		result := jobscript.RunResult{Fencing: number, Attempt: 1, Outcome: "ok",
 			Began: time.UnixMilli(tick),
 			Owner: token, Err: "a\nb"}
 		c := Note(keys, tick*int64(rng.IntN(2)), result, storedSchedule(1+rng.IntN(2)), ttl)
-		return send(c, script.ParseCommit)
+		return send(c, jobscript.ParseCommit)
 	case 24, 25:
 		newest := rng.IntN(3)
 		return fmt.Sprint("ticks ", newest), func(f *fixture) string { return f.jobText(newest) }
@@ -139,9 +140,10 @@ func randomAcquire(
 		Identity: []string{"", identityA, identityB}[rng.IntN(3)], MaxTTL: ttl, Largest: ttl}
 }
 
-func randomControl(rng *mrand.Rand, job string) script.Control {
+func randomControl(rng *mrand.Rand, job string) jobscript.Control {
 	record := pauseOf(job, 9+rng.Int64N(2))
-	record.Kind = []script.ControlKind{script.ControlPause, script.ControlCancel}[rng.IntN(2)]
+	record.Kind = []jobscript.ControlKind{jobscript.ControlPause,
+		jobscript.ControlCancel}[rng.IntN(2)]
 	record.Expires = []int64{0, 1, farFuture}[rng.IntN(3)]
 	record.Reason = []string{"", "a", "B", "é"}[rng.IntN(4)]
 	return record
@@ -150,7 +152,7 @@ func randomControl(rng *mrand.Rand, job string) script.Control {
 // parseClaim omits the tick record, because dataText covers it. It adds the pause to Holder, so
 // that the pause is compared too.
 func parseClaim(text string) (script.Reply, error) {
-	reply, info, err := script.ParseClaim(text)
+	reply, info, err := jobscript.ParseClaim(text)
 	reply.Holder += fmt.Sprint(info.Pause)
 	return reply, err
 }
@@ -186,7 +188,7 @@ func (f *fixture) jobText(newest int) string {
 	if batch.Calls[0].Err != nil {
 		return f.callText(&batch.Calls[0], nil)
 	}
-	job, err := script.ParseTicks(batch.Calls[0].Reply)
+	job, err := jobscript.ParseTicks(batch.Calls[0].Reply)
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
@@ -39,7 +40,7 @@ var conflictCases = func() []testCase {
 		{"the writer is stored", func(f *fixture) {
 			f.Data.SetHash(f.keys.Hash, map[string]string{"plan": fmt.Sprint(f.now(), " 8 0 theirs"),
 				"writer": "1 2 3 4 before"}, week)
-			f.announceAs(script.Announcer{Replica: "web 1", Age: time.Second}, script.Watch)
+			f.announceAs(jobscript.Announcer{Replica: "web 1", Age: time.Second}, script.Watch)
 			f.wantHash(f.keys.Hash, "writer", fmt.Sprintf("%d 1000 0 0 web 1", f.ticks(0).ScheduleSince))
 		}},
 		{"a request is watched until it has a result", func(f *fixture) {
@@ -47,32 +48,33 @@ var conflictCases = func() []testCase {
 				"ql1:me/1.m": script.Watch, "ql1:me/1.2.7.r": script.Watch} {
 				f.Data.SetHash(f.keys.Hash, map[string]string{"t1000": "1 skip other"}, week)
 				f.Data.Set(f.keys.Lock, owner, time.Minute)
-				f.commitState(owner, "1000", script.StateOnce, 8, script.Done)
-				f.announceAs(script.Announcer{}, letter)
+				f.commitState(owner, "1000", jobscript.StateOnce, 8, script.Done)
+				f.announceAs(jobscript.Announcer{}, letter)
 				f.writeResult(1000, failedRun(owner, 8), storedSchedule(8), script.Done)
-				f.announceAs(script.Announcer{}, script.Done)
+				f.announceAs(jobscript.Announcer{}, script.Done)
 			}
 		}},
 		{"waiting ticks are stored only in an existing hash, and removed", func(f *fixture) {
 			store := func(ticks string, want ...int64) {
-				f.parsed(Command(script.Waiting, f.keys.Hash, ticks), script.ParseCommit, script.Done)
+				f.parsed(Command(jobscript.Waiting, f.keys.Hash, ticks), jobscript.ParseCommit, script.Done)
 				if got := f.ticks(5); !slices.Equal(got.Waiting, want) || len(got.Ticks) > 0 {
 					f.Errorf("after %q: got %+v, want the waiting ticks %v", ticks, got, want)
 				}
 			}
 			store("1000")
-			f.announceAs(script.Announcer{}, script.Done)
+			f.announceAs(jobscript.Announcer{}, script.Done)
 			store("2000 x 1000 2000", 1000, 2000)
 			store("")
 		}},
 		{"a report is replaced, and the newest given-up ticks are kept once each", func(f *fixture) {
 			store := func(field, value string) {
-				f.parsed(Command(script.Owed, f.keys.Hash, field, value), script.ParseCommit, script.Done)
+				f.parsed(Command(jobscript.Owed, f.keys.Hash, field, value),
+					jobscript.ParseCommit, script.Done)
 			}
 			if store("owed", "early"); f.ticks(5).Owed != "" {
 				f.Errorf("a report has created the hash")
 			}
-			f.announceAs(script.Announcer{}, script.Done)
+			f.announceAs(jobscript.Announcer{}, script.Done)
 			line := func(letter string) string { return strings.Repeat(letter, 3000) }
 			for _, letter := range []string{"a", "b", "c", "c"} {
 				store("owed", letter)
@@ -86,17 +88,19 @@ var conflictCases = func() []testCase {
 			for age, letter := range map[int64]byte{0: script.Watch, 61_000: script.Done} {
 				f.Data.SetHash(f.keys.Hash, map[string]string{"t1000": "1 skip other"}, week)
 				f.Data.Set(f.keys.Lock, "ql1:me/1.m", time.Minute)
-				f.commitState("ql1:me/1.m", "1000", script.StateRun, uint64(f.now()-age)*1000, script.Done)
-				f.announceAs(script.Announcer{}, letter)
+				f.commitState("ql1:me/1.m", "1000", jobscript.StateRun,
+					uint64(f.now()-age)*1000, script.Done)
+				f.announceAs(jobscript.Announcer{}, letter)
 			}
 		}},
 		{"a retry is stored only from the tick's commit to its result", func(f *fixture) {
 			const owner = "ql1:me/1"
 			store := func(fencing uint64, stored bool) {
 				f.Helper()
-				retry := script.Retry{Fencing: fencing, Failed: 2, Next: time.UnixMilli(5).UTC(), Err: "a\nb"}
-				f.parsed(Command(script.StoreRetry, f.keys.Hash, 1000, retry.String()),
-					script.ParseCommit, script.Done)
+				retry := jobscript.Retry{Fencing: fencing, Failed: 2,
+					Next: time.UnixMilli(5).UTC(), Err: "a\nb"}
+				f.parsed(Command(jobscript.StoreRetry, f.keys.Hash, 1000, retry.String()),
+					jobscript.ParseCommit, script.Done)
 				if _, has := f.Data.HGet(f.keys.Hash, "r1000"); has != stored {
 					f.Fatalf("token %d: got stored = %v, want %v", fencing, has, stored)
 				}
@@ -106,7 +110,7 @@ var conflictCases = func() []testCase {
 			}
 			store(8, false)
 			f.Data.Set(f.keys.Lock, owner, time.Minute)
-			f.commitState(owner, "1000", script.StateOnce, 8, script.Done)
+			f.commitState(owner, "1000", jobscript.StateOnce, 8, script.Done)
 			store(7, false)
 			store(8, true)
 			f.writeResult(1000, failedRun(owner, 8), storedSchedule(8), script.Done)
@@ -119,7 +123,8 @@ var conflictCases = func() []testCase {
 				if got := f.ticks(0).Conflict; got.InForce() {
 					f.Errorf("for %q: got %+v, want no conflict", text, got)
 				}
-				if _, err := script.ParseCommit(f.text(refreshAs(f.keys, script.Announcer{}))); err != nil {
+				if _, err := jobscript.ParseCommit(f.text(refreshAs(f.keys,
+					jobscript.Announcer{}))); err != nil {
 					f.Errorf("for %q: %v", text, err)
 				}
 			}
@@ -142,17 +147,19 @@ func (r replacement) check(f *fixture) {
 		fields["conflict"] = fmt.Sprint(ago(r.oldEnd), " 1 a 1 b 1 c 1 d")
 	}
 	f.Data.SetHash(f.keys.Hash, fields, week)
-	letter, want := byte(script.Watch), script.ScheduleConflict{}
+	letter, want := byte(script.Watch), jobscript.ScheduleConflict{}
 	if r.wantEnd != 0 {
 		letter, want.Until = script.Conflict, ago(r.wantEnd)
-		want.Sides[0] = script.ConflictSide{Replica: "web 1", Schedule: storedSchedule(8).Description}
+		want.Sides[0] = jobscript.ConflictSide{Replica: "web 1",
+			Schedule: storedSchedule(8).Description}
 		want.Sides[1].Schedule = "every\nhour"
 		if r.writerAt == r.written {
 			want.Sides[1].Replica = "web 2"
 		}
 	}
 	for range 2 { // the second refresh finds its own schedule
-		f.announceAs(script.Announcer{Replica: "web 1", Age: time.Duration(r.age) * time.Minute}, letter)
+		f.announceAs(jobscript.Announcer{Replica: "web 1", Age: time.Duration(r.age) * time.Minute},
+			letter)
 		if got := f.ticks(0).Conflict; got != want {
 			f.Errorf("got %+v, want %+v", got, want)
 		}
@@ -160,12 +167,12 @@ func (r replacement) check(f *fixture) {
 }
 
 // refreshAs is like Refresh, with an announcer.
-func refreshAs(keys Keys, a script.Announcer) *script.Command {
-	return Command(script.Announce, keys.Hash, keys.Jobs, "?", a.String(), storedSchedule(8).String(),
-		keys.Lock, 0, week.Milliseconds())
+func refreshAs(keys Keys, a jobscript.Announcer) *script.Command {
+	return Command(jobscript.Announce, keys.Hash, keys.Jobs, "?", a.String(),
+		storedSchedule(8).String(), keys.Lock, 0, week.Milliseconds())
 }
 
-func (f *fixture) announceAs(a script.Announcer, letter byte) {
+func (f *fixture) announceAs(a jobscript.Announcer, letter byte) {
 	f.Helper()
-	f.parsed(refreshAs(f.keys, a), script.ParseCommit, letter)
+	f.parsed(refreshAs(f.keys, a), jobscript.ParseCommit, letter)
 }

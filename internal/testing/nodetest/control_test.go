@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
@@ -23,7 +24,7 @@ func TestControlWithMinimalACL(t *testing.T) {
 	subject, _ := overRedis(t, "redis://locks:secret@"+server.Addr())
 	f := newFixture(t, subject)
 	f.announce("gone", "job")
-	pause, forget := pauseOf("job", 1), recordOf(script.ControlForget, "gone", 8e15)
+	pause, forget := pauseOf("job", 1), recordOf(jobscript.ControlForget, "gone", 8e15)
 	f.put(pause, forget)
 	f.controls(Control(f.keys, "poll"))
 	f.wantControls(pause, forget)

@@ -5,18 +5,19 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // storedSchedule returns a job's stored schedule that keeps the given number of ticks, with a Grace
 // of an hour.
-func storedSchedule(keep int) script.StoredSchedule {
-	return script.StoredSchedule{Keep: keep, Grace: time.Hour, Description: "every day at 03:00"}
+func storedSchedule(keep int) jobscript.StoredSchedule {
+	return jobscript.StoredSchedule{Keep: keep, Grace: time.Hour, Description: "every day at 03:00"}
 }
 
 // failedRun returns the result of a failed run.
-func failedRun(owner string, fencing uint64) script.RunResult {
-	return script.RunResult{Fencing: fencing, Attempt: 1, Outcome: script.OutcomeFail,
+func failedRun(owner string, fencing uint64) jobscript.RunResult {
+	return jobscript.RunResult{Fencing: fencing, Attempt: 1, Outcome: jobscript.OutcomeFail,
 		Began: time.UnixMilli(2000).UTC(), Took: 3 * time.Second, Owner: owner,
 		Err: "disk\nfull \x00"}
 }
@@ -31,8 +32,8 @@ var historyCases = []testCase{
 		f.wantResult(1000, result.String())
 		f.wantRecord(1000, digits(longToken)+" once ql1:me/1")
 		got := f.ticks(5)
-		want := script.Tick{At: 1000, Result: result,
-			Record: script.TickRecord{Fencing: longToken, State: "once", Owner: "ql1:me/1"}}
+		want := jobscript.Tick{At: 1000, Result: result,
+			Record: jobscript.TickRecord{Fencing: longToken, State: "once", Owner: "ql1:me/1"}}
 		if len(got.Ticks) != 1 || got.Ticks[0] != want || got.Schedule != storedSchedule(8) ||
 			got.ScheduleSince == 0 {
 			f.Errorf("got %+v, want %+v", got, want)
@@ -47,7 +48,7 @@ var historyCases = []testCase{
 		f.wantResult(1000, failedRun("ql1:me/2", longToken+1).String())
 	}},
 	{"results live as long as tick records and do not shorten their TTL", func(f *fixture) {
-		f.writeResult(0, script.RunResult{}, storedSchedule(8), script.Done)
+		f.writeResult(0, jobscript.RunResult{}, storedSchedule(8), script.Done)
 		f.wantTTL(f.keys.Hash, week)
 		f.Data.SetHash(f.keys.Hash, map[string]string{"low": "7"}, 3*week)
 		f.writeResult(1000, failedRun("ql1:me/1", 1), storedSchedule(8), script.Done)
@@ -63,7 +64,7 @@ var historyCases = []testCase{
 	{"a refresh writes only where the schedule differs or is missing", func(f *fixture) {
 		f.Data.SetHash(f.keys.Hash,
 			map[string]string{"plan": "7 " + storedSchedule(8).String()}, week)
-		f.parsed(Refresh(f.keys, storedSchedule(9), 0, week), script.ParseCommit, script.Done)
+		f.parsed(Refresh(f.keys, storedSchedule(9), 0, week), jobscript.ParseCommit, script.Done)
 		f.wantHash(f.keys.Hash, "plan", "7 "+storedSchedule(8).String())
 		if ttl := f.Data.TTL(f.keys.Jobs); ttl != noKey {
 			f.Errorf("TTL of the job list: got %v, want no key", ttl)
@@ -71,7 +72,7 @@ var historyCases = []testCase{
 		for _, fields := range []map[string]string{{"plan": "7 8 0 every hour"},
 			{"plan": "", "low": "1"}} {
 			f.Data.SetHash(f.keys.Hash, fields, time.Hour)
-			f.parsed(Refresh(f.keys, storedSchedule(9), 0, week), script.ParseCommit, script.Done)
+			f.parsed(Refresh(f.keys, storedSchedule(9), 0, week), jobscript.ParseCommit, script.Done)
 			if got := f.ticks(0); got.Schedule != storedSchedule(9) || got.ScheduleSince <= 7 {
 				f.Errorf("after %v: got %+v, want a new stored schedule", fields, got)
 			}
@@ -82,8 +83,8 @@ var historyCases = []testCase{
 	{"the zones belong to the stored schedule", func(f *fixture) {
 		zoned := storedSchedule(8)
 		zoned.Zones = "Asia/Tokyo,JST,32400,JST,32400"
-		for _, schedule := range []script.StoredSchedule{zoned, storedSchedule(8), zoned} {
-			f.parsed(Refresh(f.keys, schedule, 0, week), script.ParseCommit, script.Done)
+		for _, schedule := range []jobscript.StoredSchedule{zoned, storedSchedule(8), zoned} {
+			f.parsed(Refresh(f.keys, schedule, 0, week), jobscript.ParseCommit, script.Done)
 			f.wantHash(f.keys.Hash, "plan",
 				fmt.Sprint(f.ticks(0).ScheduleSince, " 8 3600000 every day at 03:00"))
 			if got := f.ticks(0).Schedule; got != schedule {
@@ -98,7 +99,7 @@ var historyCases = []testCase{
 	}},
 	{"the latest replica start time is kept", func(f *fixture) {
 		for _, started := range []int64{5000, 9000, 7000, 0} {
-			f.parsed(Refresh(f.keys, storedSchedule(8), started, week), script.ParseCommit,
+			f.parsed(Refresh(f.keys, storedSchedule(8), started, week), jobscript.ParseCommit,
 				script.Done)
 		}
 		if got := f.ticks(0).Started; got != 9000 {
@@ -108,13 +109,13 @@ var historyCases = []testCase{
 	{"the stored schedule's timestamp changes only with its description", func(f *fixture) {
 		f.Data.SetHash(f.keys.Hash,
 			map[string]string{"plan": "7 " + storedSchedule(8).String()}, week)
-		f.writeResult(0, script.RunResult{}, storedSchedule(8), script.Done)
+		f.writeResult(0, jobscript.RunResult{}, storedSchedule(8), script.Done)
 		f.wantHash(f.keys.Hash, "plan", "7 "+storedSchedule(8).String())
-		f.writeResult(0, script.RunResult{}, storedSchedule(9), script.Done)
+		f.writeResult(0, jobscript.RunResult{}, storedSchedule(9), script.Done)
 		f.wantHash(f.keys.Hash, "plan", "7 "+storedSchedule(9).String())
 		other := storedSchedule(9)
 		other.Description = "every day at 04:00"
-		f.writeResult(0, script.RunResult{}, other, script.Done)
+		f.writeResult(0, jobscript.RunResult{}, other, script.Done)
 		if got := f.ticks(0); got.ScheduleSince < f.now()-time.Minute.Milliseconds() ||
 			got.Schedule != other {
 			f.Errorf("got %+v, want a new stored schedule", got)
@@ -141,7 +142,7 @@ var historyCases = []testCase{
 	}},
 	{"jobs are listed until no replica refreshes them", func(f *fixture) {
 		jobs := func() map[string]time.Time {
-			page, _, err := script.ParseJobPage(f.text(Jobs(f.keys)))
+			page, _, err := jobscript.ParseJobPage(f.text(Jobs(f.keys)))
 			if err != nil {
 				f.Fatal(err)
 			}
@@ -158,8 +159,8 @@ var historyCases = []testCase{
 		send := func(name string, retention time.Duration) {
 			keys := KeysOf("", name)
 			keys.Jobs, keys.Hash = f.keys.Jobs, f.keys.Hash
-			f.parsed(Note(keys, 0, script.RunResult{}, storedSchedule(8), retention),
-				script.ParseCommit, script.Done)
+			f.parsed(Note(keys, 0, jobscript.RunResult{}, storedSchedule(8), retention),
+				jobscript.ParseCommit, script.Done)
 		}
 		send("a job\n1 ", week)
 		send("b", week)
@@ -203,13 +204,13 @@ var historyCases = []testCase{
 		schedule := storedSchedule(8)
 		schedule.Grace = time.Millisecond
 		skip := failedRun("x", 1)
-		skip.Outcome = script.OutcomeSkip
+		skip.Outcome = jobscript.OutcomeSkip
 		f.writeResult(200, skip, schedule, script.Done)
 		f.wantOldTicks(100, "", "[8 7 5 3]")
 		f.wantOldTicks(8, "", "[]")
 	}},
 	{"failures before a success are not kept", func(f *fixture) {
-		f.storeOutcomes("fail", "fail", script.OutcomeEnd)
+		f.storeOutcomes("fail", "fail", jobscript.OutcomeEnd)
 		f.wantOldTicks(8, "results", "[3]")
 	}},
 	{"an unfinished run is listed with the results", func(f *fixture) {
@@ -276,9 +277,11 @@ var historyCases = []testCase{
 	}},
 }
 
-func (f *fixture) writeResult(tick int64, c script.RunResult, schedule script.StoredSchedule, wantReply byte) {
+func (f *fixture) writeResult(
+	tick int64, c jobscript.RunResult, schedule jobscript.StoredSchedule, wantReply byte,
+) {
 	f.Helper()
-	f.parsed(Note(f.keys, tick, c, schedule, week), script.ParseCommit, wantReply)
+	f.parsed(Note(f.keys, tick, c, schedule, week), jobscript.ParseCommit, wantReply)
 }
 
 // wantResult fails the test unless the tick has this run result. "" means no result.
@@ -289,9 +292,9 @@ func (f *fixture) wantResult(tick int64, text string) {
 	}
 }
 
-func (f *fixture) ticks(newest int, at ...int64) script.Job {
+func (f *fixture) ticks(newest int, at ...int64) jobscript.Job {
 	f.Helper()
-	job, err := script.ParseTicks(f.text(Ticks(f.keys, newest, at...)))
+	job, err := jobscript.ParseTicks(f.text(Ticks(f.keys, newest, at...)))
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -302,7 +305,9 @@ func (f *fixture) ticks(newest int, at ...int64) script.Job {
 // is written by commit.lua, which prunes the others. A tick's age is its distance from the newest,
 // in seconds. The older ticks all have a result, except those of age 20, 30, 40 and so on. history
 // returns a function that maps an age to a scheduled time.
-func (f *fixture) history(count int, schedule script.StoredSchedule, state string) (at func(age int) int64) {
+func (f *fixture) history(
+	count int, schedule jobscript.StoredSchedule, state string,
+) (at func(age int) int64) {
 	f.Helper()
 	newest := f.now() - time.Hour.Milliseconds()
 	at = func(age int) int64 { return newest - int64(age)*1000 }
@@ -316,7 +321,7 @@ func (f *fixture) history(count int, schedule script.StoredSchedule, state strin
 	f.Data.SetHash(f.keys.Hash, fields, week)
 	f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
 	c := Commit(f.keys, "ql1:me/1", newest, longToken, time.Second, week)
-	f.parsed(c, script.ParseCommit, script.Done)
+	f.parsed(c, jobscript.ParseCommit, script.Done)
 	return at
 }
 
@@ -325,7 +330,7 @@ func (f *fixture) history(count int, schedule script.StoredSchedule, state strin
 func (f *fixture) storeOutcomes(outcomes ...string) {
 	fields := map[string]string{"plan": "7 " + storedSchedule(8).String()}
 	for i, outcome := range outcomes {
-		if outcome == script.StateMiss || outcome == script.StateOnce {
+		if outcome == jobscript.StateMiss || outcome == jobscript.StateOnce {
 			fields[fmt.Sprint("t", i+1)] = "1 " + outcome + " x"
 			continue
 		}
@@ -342,7 +347,7 @@ func (f *fixture) storeOutcomes(outcomes ...string) {
 // wantOldTicks checks the times of the ticks before time 100 in the reply of ticks.lua.
 func (f *fixture) wantOldTicks(newest int, include, want string) {
 	f.Helper()
-	job, err := script.ParseTicks(f.text(ticksWith(f.keys, newest, include)))
+	job, err := jobscript.ParseTicks(f.text(ticksWith(f.keys, newest, include)))
 	var got []int64
 	for _, t := range job.Ticks {
 		if t.At < 100 {
@@ -373,8 +378,8 @@ func (f *fixture) wantJobs(jobs []Keys, budget int, want ...string) {
 	for _, job := range jobs[1:] {
 		keys, args = append(keys, job.Lock, job.Hash, job.Hash), append(args, job.Name)
 	}
-	text := f.text(Command(script.TicksOf(len(jobs)), append(keys, args...)...))
-	replies, err := script.ParseManyTicks(text, len(jobs))
+	text := f.text(Command(jobscript.TicksOf(len(jobs)), append(keys, args...)...))
+	replies, err := jobscript.ParseManyTicks(text, len(jobs))
 	var got []string
 	for _, reply := range replies {
 		got = append(got, reply.Job.Schedule.Description)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
@@ -15,7 +16,7 @@ var jobListCases = []testCase{
 			"1", "10", "2", " "}
 		f.announce(names...) // in one call, so all get the same score
 		for _, count := range []int{1, 2, len(names), 1000} {
-			got := f.listJobs(count, func([]script.ListedJob) {})
+			got := f.listJobs(count, func([]jobscript.ListedJob) {})
 			if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(names))) {
 				f.Errorf("pages of %d: got %q, want each job once", count, got)
 			}
@@ -25,7 +26,7 @@ var jobListCases = []testCase{
 		names := numberedNames(40, 4)
 		f.announce(names...)
 		pages := 0
-		got := f.listJobs(4, func(page []script.ListedJob) {
+		got := f.listJobs(4, func(page []jobscript.ListedJob) {
 			if pages++; pages > 5 {
 				return
 			}
@@ -42,7 +43,7 @@ var jobListCases = []testCase{
 	{"a page of the longest names fits the reply limit", func(f *fixture) {
 		names := numberedNames(400, 1024)
 		f.announce(names...)
-		if got := f.listJobs(1000, func([]script.ListedJob) {}); len(got) != len(names) {
+		if got := f.listJobs(1000, func([]jobscript.ListedJob) {}); len(got) != len(names) {
 			f.Errorf("got %d jobs, want %d", len(got), len(names))
 		}
 	}},
@@ -67,18 +68,18 @@ func (f *fixture) announce(names ...string) {
 	for _, name := range names {
 		keys := KeysOf(f.keys.Lock, name)
 		keys.Lock, keys.Jobs = name, f.keys.Jobs // Note takes the name from Lock
-		commands = append(commands, Note(keys, 0, script.RunResult{}, storedSchedule(8), week))
+		commands = append(commands, Note(keys, 0, jobscript.RunResult{}, storedSchedule(8), week))
 	}
 	f.exec(commands...)
 }
 
 // listJobs reads the list in pages of count jobs, and calls between after each but the last.
-func (f *fixture) listJobs(count int, between func([]script.ListedJob)) (names []string) {
+func (f *fixture) listJobs(count int, between func([]jobscript.ListedJob)) (names []string) {
 	f.Helper()
-	var after script.ListedJob
+	var after jobscript.ListedJob
 	for range 100 {
-		page, more, err := script.ParseJobPage(
-			f.text(Command(script.Jobs, f.keys.Jobs, after.Score, after.Name, count)))
+		page, more, err := jobscript.ParseJobPage(
+			f.text(Command(jobscript.Jobs, f.keys.Jobs, after.Score, after.Name, count)))
 		if err != nil || len(page) > count {
 			f.Fatalf("got %d jobs and %v, want at most %d", len(page), err, count)
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
@@ -11,8 +12,8 @@ import (
 // times separated by spaces. state is "miss" or "lost" for late ticks that will not run, or the
 // number of a further attempt.
 func CommitState(keys Keys, token, ticks, state string, fencing uint64) *script.Command {
-	return Command(script.Commit, keys.Lock, keys.Hash, keys.Node, token, fencing, ticks, state, 1000,
-		week.Milliseconds(), 0, 0)
+	return Command(jobscript.Commit, keys.Lock, keys.Hash, keys.Node, token,
+		fencing, ticks, state, 1000, week.Milliseconds(), 0, 0)
 }
 
 // lateCases test what commit.lua does with ticks whose Grace has passed.
@@ -32,7 +33,7 @@ var lateCases = []testCase{
 		f.commitState("ql1:me/2", "1000 2000", "lost", longToken+1, script.Done)
 		f.wantRecord(1000, digits(longToken)+" once ql1:me/1")
 		got := f.ticks(5).Ticks
-		want := script.RunResult{Fencing: longToken + 1, Attempt: 1, Outcome: "lost",
+		want := jobscript.RunResult{Fencing: longToken + 1, Attempt: 1, Outcome: "lost",
 			Began: time.UnixMilli(0).UTC(),
 			Owner: "ql1:me/2"}
 		if len(got) != 2 || got[1].Result != want {
@@ -82,7 +83,7 @@ var lateCases = []testCase{
 	{"a late commit reopens no tick that was dropped", func(f *fixture) {
 		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
 		f.Data.SetHash(f.keys.Hash, map[string]string{"low": "2000", "t1000": "1 try ql1:me/0"}, week)
-		for _, state := range []string{script.StateOnce, script.StateTry} {
+		for _, state := range []string{jobscript.StateOnce, jobscript.StateTry} {
 			f.commitState("ql1:me/1", "2000", state, longToken, script.Conflict)
 			f.commitState("ql1:me/1", "1000", state, longToken, script.Done)
 			f.commitState("ql1:me/1", "3000", state, longToken, script.Done)
@@ -104,7 +105,7 @@ var lateCases = []testCase{
 				"t3": "1 try x", "e3": failedRun("x",
 					1).String(), "e2": "2 2 try 0 0 x\n", "t1": "1 once x"}, week)
 		ask := ticksWith(f.keys, 1, "open")
-		job, err := script.ParseTicks(f.exec(ask).Calls[0].Reply)
+		job, err := jobscript.ParseTicks(f.exec(ask).Calls[0].Reply)
 		var got []int64
 		for _, t := range job.Ticks {
 			got = append(got, t.At)
@@ -117,5 +118,5 @@ var lateCases = []testCase{
 
 func (f *fixture) commitState(token, ticks, state string, fencing uint64, letter byte) {
 	f.Helper()
-	f.parsed(CommitState(f.keys, token, ticks, state, fencing), script.ParseCommit, letter)
+	f.parsed(CommitState(f.keys, token, ticks, state, fencing), jobscript.ParseCommit, letter)
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
@@ -92,7 +93,7 @@ func randomMany(
 			all, parsers = append(all, Claim(req, tick)), append(parsers, parseClaim)
 		case 4:
 			all = append(all, Commit(keys, token, tick, req.Proposed, time.Hour, week))
-			parsers = append(parsers, script.ParseCommit)
+			parsers = append(parsers, jobscript.ParseCommit)
 		case 5:
 			all = append(all, Extend(keys, token, ttl, []time.Duration{0, week}[rng.IntN(2)]))
 			parsers = append(parsers, script.ParseExtend)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
@@ -18,7 +19,7 @@ var markCases = []testCase{
 		f.wantRecordsSince(time.Millisecond)
 		f.Data.SetHash(f.keys.Hash, map[string]string{"token": "1"}, week)
 		f.wantRecordsSince(2 * time.Second)
-		_, info, err := script.ParseClaim(f.text(Claim(f.request("ql1:me/1"), 2000)))
+		_, info, err := jobscript.ParseClaim(f.text(Claim(f.request("ql1:me/1"), 2000)))
 		if err != nil || info.GoneUpTo != 2000 {
 			f.Errorf("got the claim %+v, %v; want records gone up to 2000", info, err)
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
@@ -36,7 +37,7 @@ func TestOlderReleaseCommitsAlongsideHistories(t *testing.T) {
 				first+1000*i,
 				"run", 1000, week.Milliseconds(), first)
 		}
-		f.parsed(c, script.ParseCommit, script.Done)
+		f.parsed(c, jobscript.ParseCommit, script.Done)
 		if !byOlder {
 			f.writeResult(first+1000*i, failedRun("ql1:me/1", longToken), p, script.Done)
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
@@ -42,12 +43,12 @@ func TestHistorySize(t *testing.T) {
 		p.Grace = time.Second
 		first := f.now() - time.Hour.Milliseconds()
 		for i := range int64(3 * c.keep) {
-			result := script.RunResult{Fencing: longToken, Attempt: 1, Outcome: "fail",
+			result := jobscript.RunResult{Fencing: longToken, Attempt: 1, Outcome: "fail",
 				Began: time.Now(),
 				Took:  time.Minute, Owner: token, Err: strings.Repeat("x", c.failure)}
 			tick := first + 1000*i
 			c := Commit(f.keys, token, tick, longToken, time.Second, week)
-			f.parsed(c, script.ParseCommit, script.Done)
+			f.parsed(c, jobscript.ParseCommit, script.Done)
 			f.writeResult(tick, result, p, script.Done)
 			maxBytes = max(maxBytes, bytes(f.keys.Hash))
 		}
@@ -60,7 +61,7 @@ func TestHistorySize(t *testing.T) {
 	for i := range 5000 {
 		keys := KeysOf("", fmt.Sprintf("invoices-of-customer-%04d", i))
 		keys.Jobs, keys.Hash = f.keys.Jobs, f.keys.Hash
-		f.parsed(Note(keys, 0, script.RunResult{}, storedSchedule(20), week), script.ParseCommit,
+		f.parsed(Note(keys, 0, jobscript.RunResult{}, storedSchedule(20), week), jobscript.ParseCommit,
 			script.Done)
 	}
 	listBytes := bytes(f.keys.Jobs)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
@@ -14,7 +15,7 @@ var tickCases = []testCase{
 		req := f.request("ql1:me/1")
 		req.CounterTTL = 10 * week
 		reply, record := f.claim(req, f.now(), script.Done)
-		if reply.Counter != 0 || record != (script.ClaimInfo{}) {
+		if reply.Counter != 0 || record != (jobscript.ClaimInfo{}) {
 			f.Errorf("got %+v, %+v; want the proposed token and no tick record", reply, record)
 		}
 		f.wantHolder(req.Token)
@@ -62,12 +63,12 @@ var tickCases = []testCase{
 		tick := f.now()
 		f.claim(req, tick, script.Done)
 		f.commit("ql1:me/1", tick, longToken, script.Done)
-		want := script.ClaimInfo{Record: script.TickRecord{Fencing: longToken, State: "run",
+		want := jobscript.ClaimInfo{Record: jobscript.TickRecord{Fencing: longToken, State: "run",
 			Owner: "ql1:me/1"}}
 		if _, got := f.claim(req, tick, script.Ours); got != want {
 			f.Errorf("record: got %+v, want %+v", got, want)
 		}
-		if _, got := f.claim(req, tick-1, script.Ours); got != (script.ClaimInfo{}) {
+		if _, got := f.claim(req, tick-1, script.Ours); got != (jobscript.ClaimInfo{}) {
 			f.Errorf("record of another tick: got %+v, want none", got)
 		}
 		f.release("ql1:me/1", script.Done)
@@ -96,7 +97,7 @@ var tickCases = []testCase{
 		req, tick := f.request("ql1:me/2"), f.now()
 		req.Leave = "leave"
 		f.setRecord(tick, digits(longToken)+" run ql1:me/1")
-		want := script.ClaimInfo{Record: script.TickRecord{Fencing: longToken, State: "run",
+		want := jobscript.ClaimInfo{Record: jobscript.TickRecord{Fencing: longToken, State: "run",
 			Owner: "ql1:me/1"}}
 		reply, got := f.claim(req, tick, script.OtherOwner)
 		if reply.Holder != "ql1:me/1" || reply.Left != 0 || got != want {
@@ -240,10 +241,10 @@ var tickCases = []testCase{
 // but a busy node may lag slightly.
 func (f *fixture) now() int64 { return time.Now().UnixMilli() - 1000 }
 
-func (f *fixture) claim(req Acquire, tick int64, letter byte) (script.Reply, script.ClaimInfo) {
+func (f *fixture) claim(req Acquire, tick int64, letter byte) (script.Reply, jobscript.ClaimInfo) {
 	f.Helper()
 	text := f.text(Claim(req, tick))
-	reply, record, err := script.ParseClaim(text)
+	reply, record, err := jobscript.ParseClaim(text)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -256,7 +257,7 @@ func (f *fixture) claim(req Acquire, tick int64, letter byte) (script.Reply, scr
 func (f *fixture) commit(token string, tick int64, fencing uint64, letter byte) script.Reply {
 	f.Helper()
 	c := Commit(f.keys, token, tick, fencing, time.Hour, 10*week)
-	return f.parsed(c, script.ParseCommit, letter)
+	return f.parsed(c, jobscript.ParseCommit, letter)
 }
 
 func (f *fixture) confirmation(token string, reading int64) *script.Command {
@@ -312,7 +313,7 @@ func (f *fixture) wantRecordsKept(count int, grace time.Duration, left int) {
 	f.Data.SetHash(f.keys.Hash, fields, week)
 	f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
 	c := Commit(f.keys, "ql1:me/1", newest, longToken, grace, week)
-	f.parsed(c, script.ParseCommit, script.Done)
+	f.parsed(c, jobscript.ParseCommit, script.Done)
 
 	got := 0
 	for age := range count {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 )
 
@@ -15,26 +15,26 @@ import (
 const randomPart = "hXq0c1vJb9mT4sYw2LkZ8A"
 
 // usualTick returns a tick that has succeeded on one of three replicas, age minutes ago.
-func usualTick(age int) script.Tick {
+func usualTick(age int) jobscript.Tick {
 	at := longToken/1000 - int64(age)*60_000
 	owner := fmt.Sprintf("ql1:web-7d9f8b6c5d-%d:1/%s.s0.c", age%3, randomPart)
 	fencing := uint64(at*1000 + 4321)
-	return script.Tick{At: at,
-		Record: script.TickRecord{Fencing: fencing, State: script.StateOnce, Owner: owner},
-		Result: script.RunResult{Fencing: fencing, Attempt: 1, Outcome: script.OutcomeOK,
+	return jobscript.Tick{At: at,
+		Record: jobscript.TickRecord{Fencing: fencing, State: jobscript.StateOnce, Owner: owner},
+		Result: jobscript.RunResult{Fencing: fencing, Attempt: 1, Outcome: jobscript.OutcomeOK,
 			Began: time.UnixMilli(at + 7).UTC(), Took: time.Duration(age) * time.Millisecond,
 			Owner: owner}}
 }
 
-func withOwner(owner string) func(*script.Tick) {
-	return func(t *script.Tick) {
+func withOwner(owner string) func(*jobscript.Tick) {
+	return func(t *jobscript.Tick) {
 		t.Record.Owner = owner
 		t.Result.Owner = owner
 	}
 }
 
-func withFencing(token uint64) func(*script.Tick) {
-	return func(t *script.Tick) {
+func withFencing(token uint64) func(*jobscript.Tick) {
+	return func(t *jobscript.Tick) {
 		t.Record.Fencing = token
 		t.Result.Fencing = token
 	}
@@ -42,13 +42,13 @@ func withFencing(token uint64) func(*script.Tick) {
 
 // tickVariants change a usual tick. brief says that the result can be sent as a brief tick.
 var tickVariants = []struct {
-	change func(*script.Tick)
+	change func(*jobscript.Tick)
 	brief  bool
 }{
-	{brief: true, change: func(*script.Tick) {}},
-	{brief: true, change: func(t *script.Tick) { t.Result.Outcome = script.OutcomeEnd }},
-	{brief: true, change: func(t *script.Tick) { t.Record.State = script.StateTry }},
-	{brief: true, change: func(t *script.Tick) { t.Result.Began = time.UnixMilli(5).UTC() }},
+	{brief: true, change: func(*jobscript.Tick) {}},
+	{brief: true, change: func(t *jobscript.Tick) { t.Result.Outcome = jobscript.OutcomeEnd }},
+	{brief: true, change: func(t *jobscript.Tick) { t.Record.State = jobscript.StateTry }},
+	{brief: true, change: func(t *jobscript.Tick) { t.Result.Began = time.UnixMilli(5).UTC() }},
 	{brief: true, change: withFencing(1)},
 	{brief: true, change: withFencing(1<<53 - 1)},
 	{brief: true, change: withOwner("ql1:a b/c.d %s/" + randomPart + ".c.m")},
@@ -56,17 +56,17 @@ var tickVariants = []struct {
 	{change: withFencing(1<<53 + 1)},
 	{change: withOwner("ql1:rerun/" + randomPart + ".c.2.7.r")},
 	{change: withOwner("another program/" + randomPart)},
-	{change: func(t *script.Tick) { t.Result.Attempt = 11 }},
-	{change: func(t *script.Tick) { t.Result.Outcome = script.OutcomeFail }},
-	{change: func(t *script.Tick) { t.Result.Err = "two\nlines\n" }},
-	{change: func(t *script.Tick) { t.Record.Fencing++ }},
-	{change: func(t *script.Tick) { t.Record.Owner += ".m" }},
-	{change: func(t *script.Tick) { t.Record = script.TickRecord{} }},
-	{change: func(t *script.Tick) { t.Result = script.RunResult{} }},
+	{change: func(t *jobscript.Tick) { t.Result.Attempt = 11 }},
+	{change: func(t *jobscript.Tick) { t.Result.Outcome = jobscript.OutcomeFail }},
+	{change: func(t *jobscript.Tick) { t.Result.Err = "two\nlines\n" }},
+	{change: func(t *jobscript.Tick) { t.Record.Fencing++ }},
+	{change: func(t *jobscript.Tick) { t.Record.Owner += ".m" }},
+	{change: func(t *jobscript.Tick) { t.Record = jobscript.TickRecord{} }},
+	{change: func(t *jobscript.Tick) { t.Result = jobscript.RunResult{} }},
 }
 
 // variedTicks returns ticks of all variants, and what a brief reply keeps of them.
-func variedTicks(count int) (whole, brief []script.Tick) {
+func variedTicks(count int) (whole, brief []jobscript.Tick) {
 	for age := range count {
 		tick, variant := usualTick(age), tickVariants[age%len(tickVariants)]
 		variant.change(&tick)
@@ -80,7 +80,7 @@ func variedTicks(count int) (whole, brief []script.Tick) {
 }
 
 // fieldsOf returns the hash of a job with the given ticks.
-func fieldsOf(ticks []script.Tick) map[string]string {
+func fieldsOf(ticks []jobscript.Tick) map[string]string {
 	fields := map[string]string{"low": "0"}
 	for _, t := range ticks {
 		if r := t.Record; r.Owner != "" {
@@ -108,8 +108,9 @@ func wantEveryStoredTick(f *fixture) {
 	for _, count := range []int{0, 1, 128, 129, long.Size(257, 2)} {
 		whole, brief := variedTicks(count)
 		f.Data.SetHash(f.keys.Hash, fieldsOf(whole), week)
-		for further, want := range map[string][]script.Tick{"": whole, "open": whole, "brief": brief} {
-			got, err := script.ParseTicks(f.text(ticksWith(f.keys, count+1, further)))
+		for further, want := range map[string][]jobscript.Tick{"": whole,
+			"open": whole, "brief": brief} {
+			got, err := jobscript.ParseTicks(f.text(ticksWith(f.keys, count+1, further)))
 			if err != nil || !slices.Equal(got.Ticks, want) {
 				f.Errorf("%d ticks, %q: got %+v, %v, want %+v", count, further, got.Ticks, err, want)
 			}
@@ -120,7 +121,7 @@ func wantEveryStoredTick(f *fixture) {
 func TestABriefHistoryHasAnEighthOfTheBytes(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, startMiniredis(t))
-	var ticks []script.Tick
+	var ticks []jobscript.Tick
 	for age := range 100 {
 		ticks = append(ticks, usualTick(age))
 	}

@@ -4,18 +4,18 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 )
 
 // A Stored is a schedule as a client without the job knows it: from its description on the nodes.
 type Stored struct {
 	Other
 	description string
-	former      []script.FormerSchedule
+	former      []jobscript.FormerSchedule
 }
 
 // NewStored returns the schedule with a description. former lists the job's earlier schedules.
-func NewStored(description string, former []script.FormerSchedule) Stored {
+func NewStored(description string, former []jobscript.FormerSchedule) Stored {
 	return Stored{Empty(time.UTC).Other(description), description, former}
 }
 

@@ -70,7 +70,7 @@ type Job struct {
 	held        atomic.Pointer[places]    // those of the loop's last run; see Pause
 	refused     atomic.Bool               // the last transaction could not begin
 
-	copyAsOf  atomic.Int64 // see script.OwedReport
+	copyAsOf  atomic.Int64 // see jobscript.OwedReport
 	runFailed atomic.Bool  // since the last report; the history then shows the tick as owed
 	reported  lastReport
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/roster"
@@ -51,14 +51,14 @@ func (l *loop) step(ctx context.Context) time.Time {
 	if !l.justRead {
 		l.ownToken = 0 // the last commit is too old to show that the database still takes writes
 	}
-	f := l.facts(script.Pause{}, ledger.Runs{})
+	f := l.facts(jobscript.Pause{}, ledger.Runs{})
 	d := decide(f)
 	if l.needsLoad(f, d) {
 		if !l.reload(ctx) {
 			return l.afterFailedLoad(f, d)
 		}
 		known := f.checkpoint
-		f = l.facts(script.Pause{}, ledger.Runs{})
+		f = l.facts(jobscript.Pause{}, ledger.Runs{})
 		d = decide(f)
 		// A job that was in step stays in step if the load has found no change. That saves work: if
 		// a tick has become due during the load, loop.try need not load the checkpoint again.
@@ -131,7 +131,7 @@ func (l *loop) afterFailedLoad(f facts, d decision) time.Time {
 }
 
 // facts gathers the facts. pause and runs are what the caller has read from the nodes.
-func (l *loop) facts(pause script.Pause, runs ledger.Runs) facts {
+func (l *loop) facts(pause jobscript.Pause, runs ledger.Runs) facts {
 	c, _ := l.checkpoint()
 	return facts{plan: l.plan(), checkpoint: c, attempts: l.attempts,
 		runs: runs.All, runsSince: runs.Since(), now: l.now(), localNow: l.driver.localNow(),
@@ -252,7 +252,7 @@ func (l *loop) settle(ctx context.Context, at time.Time) bool {
 		switch seen := l.peek(ctx, at); {
 		case seen.Failed():
 			return false // without an answer, the tick would pass for unrecorded
-		case seen.Outcome == script.OutcomeOK, seen.Unrecorded():
+		case seen.Outcome == jobscript.OutcomeOK, seen.Unrecorded():
 			l.settled = at
 			return true
 		}
@@ -314,7 +314,7 @@ func (l *loop) follow(at time.Time) time.Time {
 // false for a successful plain run. A plain run has not moved the stored checkpoint, so this
 // replica must still do that; see facts.ranPlain.
 func hasCommitted(seen roster.Sighting) bool {
-	return seen.Outcome == script.OutcomeOK && ledger.HasCheckpoint(seen.Owner)
+	return seen.Outcome == jobscript.OutcomeOK && ledger.HasCheckpoint(seen.Owner)
 }
 
 // nextPoll returns when to look at an owed tick again. The wait is a tenth of the time since the

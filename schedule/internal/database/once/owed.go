@@ -4,14 +4,14 @@ import (
 	"context"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
 
 // MaxOwed is how many owed ticks of a job are counted.
-const MaxOwed = script.MaxCounted
+const MaxOwed = jobscript.MaxCounted
 
 // Owed describes the due ticks that have not committed, as far as this replica knows. It is zero if
 // there are none. See schedule.JobInfo.

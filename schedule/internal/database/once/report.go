@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 const (
@@ -135,7 +135,7 @@ func (r *reporter) send(ctx context.Context, jobs []*Job) {
 // A watcher sends its first report as soon as the checkpoint is loaded, even if the job owes
 // nothing. Suppose that the nodes list 10:00 as owed, and that an operator raises Done past 10:00
 // while no replica is up. Without a new report, the nodes would still list that tick.
-func (r *reporter) next(j *Job) (report script.OwedReport, needed bool) {
+func (r *reporter) next(j *Job) (report jobscript.OwedReport, needed bool) {
 	asOf := j.copyAsOf.Load() // before the copy is read
 	c, loaded := j.checkpoint()
 	p := j.plan()
@@ -173,7 +173,7 @@ func (r *reporter) next(j *Job) (report script.OwedReport, needed bool) {
 	if content.ticks > 0 {
 		through = now.Add(-p.delay)
 	}
-	return script.OwedReport{TickList: p.list(p.oldest(c), through), Cause: owed.Cause,
+	return jobscript.OwedReport{TickList: p.list(p.oldest(c), through), Cause: owed.Cause,
 		Done: c.Done.UnixMilli(), Written: now.UnixMilli(), AsOf: asOf}, true
 }
 
@@ -194,14 +194,14 @@ func (j *Job) isWorthReporting(owed Owed, now time.Time) bool {
 	if owed.Ticks > 1 || owed.Cause != "" || now.Sub(owed.Due) >= ledger.MaxQuietDelay {
 		return true
 	}
-	return j.config.Claimer.Controls.Pause(j.name, script.Pause{}).InForce()
+	return j.config.Claimer.Controls.Pause(j.name, jobscript.Pause{}).InForce()
 }
 
 // reportGivenUp stores on the nodes that the ticks from first through last were given up. It waits
 // for the write, so that the caller's next read shows those ticks as given up. The wait takes at
 // most NodeTimeout.
 func (j *Job) reportGivenUp(first, last time.Time) {
-	record := script.GivenUp{TickList: j.plan().list(first, last), When: j.now().UnixMilli()}
+	record := jobscript.GivenUp{TickList: j.plan().list(first, last), When: j.now().UnixMilli()}
 	record.Before = last.UnixMilli() + 1
 	select {
 	case <-j.driver.config.Access.Store.WriteGivenUp(j.name, record):
@@ -210,11 +210,11 @@ func (j *Job) reportGivenUp(first, last time.Time) {
 }
 
 // list returns the ticks from first through a time.
-func (p plan) list(first, through time.Time) (l script.TickList) {
+func (p plan) list(first, through time.Time) (l jobscript.TickList) {
 	at := first
 	for ; l.Count < MaxOwed && !at.After(through); at = p.after(at) {
 		l.Count++
-		if l.Count <= script.MaxListed {
+		if l.Count <= jobscript.MaxListed {
 			l.Times = append(l.Times, at.UnixMilli())
 		}
 	}

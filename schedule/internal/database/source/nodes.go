@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/backend"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
@@ -27,8 +27,8 @@ const (
 
 // NewRefresh returns the record that makes all replicas load their source. Its version exceeds the
 // nodes' stamps, so that it differs from the previous record even if the clock has not advanced.
-func NewRefresh(now time.Time, stamp int64) script.Control {
-	return script.Control{ControlKey: script.RefreshKey, Version: max(now.UnixMicro(), stamp+1),
+func NewRefresh(now time.Time, stamp int64) jobscript.Control {
+	return jobscript.Control{ControlKey: jobscript.RefreshKey, Version: max(now.UnixMicro(), stamp+1),
 		Expires: now.Add(recordTTL).UnixMilli()}
 }
 
@@ -36,14 +36,14 @@ func NewRefresh(now time.Time, stamp int64) script.Control {
 // present time, and isNew is true. It blocks until a majority has answered, or until ctx ends.
 func FirstUse(ctx context.Context, access backend.Access) (_ time.Time, isNew bool) {
 	for {
-		nodes, errs, err := access.Store.ReadControls(ctx, script.SourceKey)
+		nodes, errs, err := access.Store.ReadControls(ctx, jobscript.SourceKey)
 		if access.ReadError("", "", errs, err) == nil {
-			record, found := nodes.Newest()[script.SourceKey]
+			record, found := nodes.Newest()[jobscript.SourceKey]
 			if !found { // if the write fails, the next replica only reaches back less far
-				record = script.Control{ControlKey: script.SourceKey, Version: nodes.Now().UnixMicro(),
-					By: access.Identity}
+				record = jobscript.Control{ControlKey: jobscript.SourceKey,
+					Version: nodes.Now().UnixMicro(), By: access.Identity}
 				// A repair succeeds even if pauses fill the hash.
-				access.Store.RepairControls(ctx, []script.Control{record})
+				access.Store.RepairControls(ctx, []jobscript.Control{record})
 			}
 			return time.UnixMicro(record.Version), !found
 		}
@@ -79,12 +79,12 @@ func (u *Unlister) Run(
 				missed = nil
 			}
 		}
-		var records []script.Control
+		var records []jobscript.Control
 		at := now()
 		for _, name := range names {
 			if !inUse(name) {
-				records = append(records, script.Control{Version: at.UnixMicro(), By: access.Identity,
-					ControlKey: script.ControlKey{Kind: script.ControlForget, Job: name},
+				records = append(records, jobscript.Control{Version: at.UnixMicro(), By: access.Identity,
+					ControlKey: jobscript.ControlKey{Kind: jobscript.ControlForget, Job: name},
 					Expires:    at.Add(recordTTL).UnixMilli()})
 			}
 		}
@@ -98,7 +98,7 @@ func (u *Unlister) Run(
 
 // write writes forget records, and appends their names to missed if only a minority lacks them.
 func (u *Unlister) write(
-	ctx context.Context, access backend.Access, records []script.Control, missed []string,
+	ctx context.Context, access backend.Access, records []jobscript.Control, missed []string,
 ) []string {
 	if len(records) == 0 {
 		return missed
@@ -110,7 +110,7 @@ func (u *Unlister) write(
 		}
 		clock.Sleep(ctx, retryInterval)
 	case anyDown(errs):
-		var lasting []script.Control
+		var lasting []jobscript.Control
 		for _, r := range records[:min(len(records), maxMissed-len(missed))] {
 			missed = append(missed, r.Job)
 			if len(missed) <= maxLasting {

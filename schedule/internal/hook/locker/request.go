@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/runs"
 )
@@ -35,7 +35,9 @@ func (c *Claims) ClaimManual(ctx context.Context, j Job, pause PauseRule) (*runs
 
 // ClaimRequest claims the run of Trigger or Rerun. Usually another replica has it after an error,
 // and otherwise the operator gets an error too.
-func (c *Claims) ClaimRequest(ctx context.Context, j Job, req script.Control) (*runs.Task, error) {
+func (c *Claims) ClaimRequest(
+	ctx context.Context, j Job, req jobscript.Control,
+) (*runs.Task, error) {
 	stopped := func() bool { return ctx.Err() != nil }
 	g, err := j.claimer.ClaimRequest(ctx, req, c.requestTick(j, req), stopped)
 	c.tickLog.Request(req, err)
@@ -50,7 +52,7 @@ func (c *Claims) ClaimRequest(ctx context.Context, j Job, req script.Control) (*
 
 // requestTick returns the tick of a request. Every claim stores the settings of the job's ticks on
 // the nodes, so a request must have the same.
-func (c *Claims) requestTick(j Job, req script.Control) claim.Tick {
+func (c *Claims) requestTick(j Job, req jobscript.Control) claim.Tick {
 	var first [2]time.Time // without times, the defaults apply
 	times := j.CachedTimes(c.config.Now())
 	copy(first[:], times.All)
@@ -66,16 +68,16 @@ func (c *Claims) requestTick(j Job, req script.Control) claim.Tick {
 }
 
 // serve implements control.Host.Serve.
-func (r *tracker) serve(req script.Control) (taken bool) {
+func (r *tracker) serve(req jobscript.Control) (taken bool) {
 	t := r.find(Key{Name: req.Job})
 	switch {
 	case t == nil:
-	case req.Kind == script.ControlDrop:
+	case req.Kind == jobscript.ControlDrop:
 		t.ScanSoon() // the scan finds the record, and closes the ticks
 	default:
 		t.Watch() // the run may have no replica left to end it
 	}
-	if req.Kind == script.ControlRun || req.Kind == script.ControlRerun {
+	if req.Kind == jobscript.ControlRun || req.Kind == jobscript.ControlRerun {
 		return r.starter.OfferRequest(req)
 	}
 	return true

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/backend"
@@ -36,7 +36,7 @@ type JobList interface {
 // A Starter makes gocron fire runs that none of its timers would. Its methods must not block.
 type Starter interface {
 	// OfferRequest leads to a call of Claims.ClaimRequest, unless it returns false.
-	OfferRequest(script.Control) bool
+	OfferRequest(jobscript.Control) bool
 	// OfferLateRun may lead to a call of Claims.ClaimLate.
 	OfferLateRun(Key)
 	// HasBacklog reports whether gocron would run the job, and has calls of any job in its queue.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/logtest"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -208,7 +208,7 @@ func TestClosingTheClientEndsTheLockersPass(t *testing.T) {
 		announced := make(chan struct{})
 		signal := sync.OnceFunc(func() { close(announced) })
 		node.OnExecuted(func(e fakenode.Executed) {
-			if e.Script == script.Announce.Name {
+			if e.Script == jobscript.Announce.Name {
 				signal()
 			}
 		})

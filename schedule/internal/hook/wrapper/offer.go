@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/schedule/internal/hook/locker"
 	"github.com/quorumlock/quorumlock/schedule/internal/operator/operate"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
@@ -22,7 +22,7 @@ import (
 const refireInterval = time.Second
 
 // OfferRequest implements locker.Starter.
-func (t *lockedTable) OfferRequest(req script.Control) bool {
+func (t *lockedTable) OfferRequest(req jobscript.Control) bool {
 	j := t.byKey(locker.Key{Name: req.Job, At: req.At})
 	if j == nil {
 		j = t.onlyOfName(req.Job)
@@ -39,12 +39,12 @@ func (t *lockedTable) OfferRequest(req script.Control) bool {
 
 // takesRequest reports whether the job serves a request. gocron would count the run towards
 // WithLimitedRuns. A rerun must have one of the job's own times, because jobs can share a name.
-func (j *lockedJob) takesRequest(req script.Control) bool {
+func (j *lockedJob) takesRequest(req jobscript.Control) bool {
 	if !j.canRun() || j.LimitedRuns {
 		return false
 	}
 	at := time.UnixMilli(req.At)
-	return req.Kind == script.ControlRun || j.offers.hasRun(at) || j.claims.HasTick(j.bound, at)
+	return req.Kind == jobscript.ControlRun || j.offers.hasRun(at) || j.claims.HasTick(j.bound, at)
 }
 
 // fireRequest asks gocron for a call, if a request still waits.
@@ -108,17 +108,17 @@ type offers struct {
 }
 
 type offer struct {
-	script.Control
+	jobscript.Control
 	received time.Time
 }
 
 // A requestID stays the same when an operator extends the deadline of a request.
 type requestID struct{ at, version int64 }
 
-func idOf(req script.Control) requestID { return requestID{req.At, req.Version} }
+func idOf(req jobscript.Control) requestID { return requestID{req.At, req.Version} }
 
 // add records a request, and reports whether it needs a call of its own.
-func (o *offers) add(req script.Control) bool {
+func (o *offers) add(req jobscript.Control) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.dropExpired()
@@ -141,7 +141,7 @@ func (o *offers) isWaiting() bool {
 	return len(o.waiting) > 0
 }
 
-func (o *offers) take() (req script.Control, ok bool) {
+func (o *offers) take() (req jobscript.Control, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.dropExpired()
@@ -160,7 +160,7 @@ func (o *offers) dropExpired() {
 	})
 }
 
-func (o *offers) settle(req script.Control) {
+func (o *offers) settle(req jobscript.Control) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.settled = idOf(req)

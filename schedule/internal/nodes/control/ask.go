@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 )
 
 // The nodes may know nothing of a job that a replica has: the replica has not started yet, its
@@ -23,26 +23,26 @@ const (
 
 // NewQuestion returns the record that asks all replicas whether they have a job. now is the nodes'
 // time.
-func NewQuestion(job string, now time.Time) script.Control {
-	return script.Control{ControlKey: script.ControlKey{Kind: script.ControlAsk, Job: job},
+func NewQuestion(job string, now time.Time) jobscript.Control {
+	return jobscript.Control{ControlKey: jobscript.ControlKey{Kind: jobscript.ControlAsk, Job: job},
 		Version: now.UnixMicro(), Expires: now.Add(questionTTL).UnixMilli()}
 }
 
 // AnswerKey names the record that says that a replica has a job.
-func AnswerKey(job string) script.ControlKey {
-	return script.ControlKey{Kind: script.ControlHave, Job: job}
+func AnswerKey(job string) jobscript.ControlKey {
+	return jobscript.ControlKey{Kind: jobscript.ControlHave, Job: job}
 }
 
 // answerQuestions answers the open questions about the host's jobs. If the write fails, the next
 // sync repeats it.
 func (f *Follower) answerQuestions(ctx context.Context, all records, host Host) {
-	var answers []script.Control
+	var answers []jobscript.Control
 	for key := range all {
-		if key.Kind != script.ControlAsk {
+		if key.Kind != jobscript.ControlAsk {
 			continue
 		}
 		if _, answered := all[AnswerKey(key.Job)]; !answered && host.HasJob(ctx, key.Job) {
-			answers = append(answers, script.Control{ControlKey: AnswerKey(key.Job),
+			answers = append(answers, jobscript.Control{ControlKey: AnswerKey(key.Job),
 				Version: f.syncedAt.UnixMicro(), Expires: f.syncedAt.Add(answerTTL).UnixMilli(),
 				By: f.access.Identity})
 		}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
@@ -45,10 +45,10 @@ func (r *run) cancelIfCovered(all records) {
 
 // Canceled reports whether a job's tick was canceled, according to the copy or to the cancel record
 // that the caller has read from the nodes. firstToken is as for Track. A nil Follower has no copy.
-func (f *Follower) Canceled(job string, firstToken uint64, read script.Control) bool {
+func (f *Follower) Canceled(job string, firstToken uint64, read jobscript.Control) bool {
 	return read.Cancels(firstToken) || (f != nil && f.all()[cancelKey(job)].Cancels(firstToken))
 }
 
-func cancelKey(job string) script.ControlKey {
-	return script.ControlKey{Kind: script.ControlCancel, Job: job}
+func cancelKey(job string) jobscript.ControlKey {
+	return jobscript.ControlKey{Kind: jobscript.ControlCancel, Job: job}
 }

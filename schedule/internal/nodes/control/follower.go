@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobcommand"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/command"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/backend"
 )
@@ -29,7 +29,7 @@ const (
 const unknownStamp = -1
 
 // records holds control records by key.
-type records = map[script.ControlKey]script.Control
+type records = map[jobscript.ControlKey]jobscript.Control
 
 // A Host is the Scheduler or Locker that owns a Follower.
 type Host struct {
@@ -37,7 +37,7 @@ type Host struct {
 	HasJob func(ctx context.Context, job string) bool
 	// Serve gets the records of Trigger, Rerun, Cancel, DropCatchUp and Refresh after each sync, and
 	// must not block. A record is not passed again once Serve has returned true.
-	Serve func(script.Control) (taken bool)
+	Serve func(jobscript.Control) (taken bool)
 }
 
 // A Follower keeps this replica's copy of the control records, and writes them back to nodes that
@@ -53,7 +53,7 @@ type Follower struct {
 	evicted  int64     // the last eviction of records that a sync has seen, in ms
 	taken    records   // the requests that the Scheduler has taken
 	jobList  jobListCopier
-	lastRead []script.Controls // by node: its records when it last answered a read
+	lastRead []jobscript.Controls // by node: its records when it last answered a read
 
 	mu      sync.Mutex // guards the fields below
 	records records    // replaced, never modified
@@ -63,7 +63,7 @@ type Follower struct {
 // NewFollower returns a Follower with an empty copy.
 func NewFollower(access backend.Access, log *slog.Logger) *Follower {
 	return &Follower{access: access, log: log, stamps: make([]int64, access.Nodes.Len()),
-		lastRead: make([]script.Controls, access.Nodes.Len()), runs: make(map[*run]struct{})}
+		lastRead: make([]jobscript.Controls, access.Nodes.Len()), runs: make(map[*run]struct{})}
 }
 
 // Start syncs in the background until stop is called or the client is closed. Call it once. stop
@@ -98,7 +98,7 @@ func (f *Follower) follow(ctx context.Context, host Host) time.Duration {
 		return PollInterval
 	}
 	f.answerQuestions(ctx, all, host)
-	_, hasSource := all[script.SourceKey]
+	_, hasSource := all[jobscript.SourceKey]
 	noActions := len(all) == 0 || (len(all) == 1 && hasSource)
 	if noActions && !f.access.Nodes.HasConnections() {
 		return inMemoryPollInterval
@@ -116,7 +116,7 @@ func (f *Follower) sync(ctx context.Context) bool {
 	}
 	now, known := nodes.Now(), f.all()
 	// After this long, a Resume may have been written and have expired without this replica.
-	outdated := len(known) > 0 && now.Sub(f.syncedAt) > command.ControlTTL
+	outdated := len(known) > 0 && now.Sub(f.syncedAt) > jobcommand.ControlTTL
 	if outdated {
 		known = nil
 	}
@@ -202,15 +202,15 @@ func (f *Follower) logChanges(known, all records) {
 		}
 		attrs := []any{"job", safetext.Text(key.Job), "by", safetext.Text(record.By)}
 		switch {
-		case key.Kind == script.ControlPause && record.Pause().InForce():
+		case key.Kind == jobscript.ControlPause && record.Pause().InForce():
 			f.log.Info("schedule: job paused", append(attrs, "reason", safetext.Text(record.Reason),
 				"since", time.UnixMilli(record.Since).UTC())...)
 		case first:
-		case key.Kind == script.ControlPause && endsPause(record, known[key]):
+		case key.Kind == jobscript.ControlPause && endsPause(record, known[key]):
 			f.log.Info("schedule: job resumed", attrs...)
-		case key.Kind == script.ControlDrop:
+		case key.Kind == jobscript.ControlDrop:
 			f.log.Info("schedule: drop of the waiting catch-up runs requested", attrs...)
-		case key.Kind == script.ControlCancel:
+		case key.Kind == jobscript.ControlCancel:
 			f.log.Info("schedule: cancel requested", append(attrs, "token", uint64(record.Version))...)
 		}
 	}
@@ -218,17 +218,17 @@ func (f *Follower) logChanges(known, all records) {
 
 // endsPause reports whether a record that Resume wrote has ended a pause since the previous record.
 // Resume also writes if the job is not paused.
-func endsPause(record, previous script.Control) bool {
+func endsPause(record, previous jobscript.Control) bool {
 	return previous.Pause().InForce() || record.Until > previous.Until
 }
 
 // offerRequests passes the requests to serve that it has not taken yet.
-func (f *Follower) offerRequests(all records, serve func(script.Control) bool) {
+func (f *Follower) offerRequests(all records, serve func(jobscript.Control) bool) {
 	taken := make(records)
 	for key, record := range all {
-		isRequest := key.Kind == script.ControlRun || key.Kind == script.ControlRerun ||
-			key.Kind == script.ControlCancel || key.Kind == script.ControlRefresh
-		if !isRequest && key.Kind != script.ControlDrop {
+		isRequest := key.Kind == jobscript.ControlRun || key.Kind == jobscript.ControlRerun ||
+			key.Kind == jobscript.ControlCancel || key.Kind == jobscript.ControlRefresh
+		if !isRequest && key.Kind != jobscript.ControlDrop {
 			continue
 		}
 		if f.taken[key] == record || serve(record) {
@@ -240,11 +240,11 @@ func (f *Follower) offerRequests(all records, serve func(script.Control) bool) {
 
 // Pause returns the newer of a job's pause in the copy and the pause that the caller has read from
 // the nodes. A nil Follower has no copy.
-func (f *Follower) Pause(job string, read script.Pause) script.Pause {
+func (f *Follower) Pause(job string, read jobscript.Pause) jobscript.Pause {
 	if f == nil {
 		return read
 	}
-	own := f.all()[script.ControlKey{Kind: script.ControlPause, Job: job}].Pause()
+	own := f.all()[jobscript.ControlKey{Kind: jobscript.ControlPause, Job: job}].Pause()
 	if read.Version > own.Version {
 		f.SyncSoon() // the announcement of the change was lost, or is not allowed by the ACL
 	}
@@ -253,9 +253,9 @@ func (f *Follower) Pause(job string, read script.Pause) script.Pause {
 
 // DroppedBefore returns the time, in ms, before which a job's missed ticks must not be caught up.
 // It uses the copy and the drop record that the caller has read. A nil Follower has no copy.
-func (f *Follower) DroppedBefore(job string, read script.Control) int64 {
+func (f *Follower) DroppedBefore(job string, read jobscript.Control) int64 {
 	if f == nil {
 		return read.Until
 	}
-	return max(read.Until, f.all()[script.ControlKey{Kind: script.ControlDrop, Job: job}].Until)
+	return max(read.Until, f.all()[jobscript.ControlKey{Kind: jobscript.ControlDrop, Job: job}].Until)
 }

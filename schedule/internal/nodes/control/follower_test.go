@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobcommand"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
-	"github.com/quorumlock/quorumlock/internal/protocol/command"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
@@ -44,7 +44,7 @@ func withFixture(t *testing.T, test func(*fixture)) {
 }
 
 // write stores a record of the job "job".
-func (f *fixture) write(kind script.ControlKind, record script.Control) script.Control {
+func (f *fixture) write(kind jobscript.ControlKind, record jobscript.Control) jobscript.Control {
 	f.Helper()
 	record.Kind, record.Job, record.By = kind, "job", "operator"
 	if errs, err := f.operator.WriteControls(f.Context(), record); err != nil || len(errs) > 0 {
@@ -53,10 +53,10 @@ func (f *fixture) write(kind script.ControlKind, record script.Control) script.C
 	return record
 }
 
-func (f *fixture) pause() script.Control {
+func (f *fixture) pause() jobscript.Control {
 	now := time.Now()
-	return f.write(script.ControlPause,
-		script.Control{Version: now.UnixMicro(), Since: now.UnixMilli()})
+	return f.write(jobscript.ControlPause,
+		jobscript.Control{Version: now.UnixMicro(), Since: now.UnixMilli()})
 }
 
 func (f *fixture) restartEmpty() {
@@ -77,7 +77,7 @@ func TestCopyKeepsAPauseThatTheNodesHaveLost(t *testing.T) {
 		pause := f.pause()
 		f.follower.sync(f.Context())
 		f.restartEmpty()
-		if got := f.follower.Pause("job", script.Pause{}); !got.InForce() {
+		if got := f.follower.Pause("job", jobscript.Pause{}); !got.InForce() {
 			f.Errorf("before the repair: got %+v, want the pause of the copy", got)
 		}
 		f.follower.sync(f.Context())
@@ -93,11 +93,11 @@ func TestOutdatedCopyIsDropped(t *testing.T) {
 		f.pause()
 		f.follower.sync(f.Context())
 		time.Sleep(time.Second)
-		f.write(script.ControlPause, script.Control{Version: time.Now().UnixMicro(),
-			Expires: time.Now().Add(command.ControlTTL).UnixMilli()})
-		time.Sleep(command.ControlTTL + time.Hour)
+		f.write(jobscript.ControlPause, jobscript.Control{Version: time.Now().UnixMicro(),
+			Expires: time.Now().Add(jobcommand.ControlTTL).UnixMilli()})
+		time.Sleep(jobcommand.ControlTTL + time.Hour)
 		f.follower.sync(f.Context())
-		if got := f.stored(); len(got) > 0 || f.follower.Pause("job", script.Pause{}).InForce() {
+		if got := f.stored(); len(got) > 0 || f.follower.Pause("job", jobscript.Pause{}).InForce() {
 			f.Errorf("the pause is back; the nodes have %+v", got)
 		}
 	})
@@ -110,15 +110,15 @@ func TestEvictedResumeDoesNotBringThePauseBack(t *testing.T) {
 		f.follower.sync(f.Context())
 		for i := range 50 {
 			time.Sleep(time.Second)
-			resume := script.Control{ControlKey: script.ControlKey{Kind: script.ControlPause,
+			resume := jobscript.Control{ControlKey: jobscript.ControlKey{Kind: jobscript.ControlPause,
 				Job: "job" + strings.Repeat("s", 400*i)}, Version: time.Now().UnixMicro(), Since: 1,
-				Until: 2, Expires: time.Now().Add(command.ControlTTL).UnixMilli()}
+				Until: 2, Expires: time.Now().Add(jobcommand.ControlTTL).UnixMilli()}
 			if errs, err := f.operator.WriteControls(f.Context(), resume); errs != nil {
 				f.Fatal(errs, err)
 			}
 		}
 		f.follower.sync(f.Context())
-		if got := f.follower.Pause("job", script.Pause{}); got != (script.Pause{}) {
+		if got := f.follower.Pause("job", jobscript.Pause{}); got != (jobscript.Pause{}) {
 			f.Errorf("got %+v, want no record of the job", got)
 		}
 	})
@@ -157,9 +157,10 @@ func TestSyncAfterAnActionDoesNotReadOldRecords(t *testing.T) {
 	defer client.Close()
 	access := backend.Open(client)
 	f := &fixture{T: t, follower: NewFollower(access, log), operator: access.Store}
-	f.write(script.ControlCancel, script.Control{Version: 1})
+	f.write(jobscript.ControlCancel, jobscript.Control{Version: 1})
 	f.follower.sync(t.Context())
-	node.Redis().HSet(keyspace.Control, "pause 0 old", script.Control{Version: 1, Since: 1}.Value())
+	node.Redis().HSet(keyspace.Control, "pause 0 old",
+		jobscript.Control{Version: 1, Since: 1}.Value())
 	pause := f.pause()
 	f.follower.sync(t.Context())
 	if got := f.follower.all(); len(got) != 2 || got[pause.ControlKey] != pause {
@@ -172,15 +173,15 @@ func TestRequestIsOfferedUntilItIsTakenOrExpires(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withFixture(t, func(f *fixture) {
 				var offers atomic.Int64
-				defer f.follower.Start(Host{Serve: func(script.Control) bool {
+				defer f.follower.Start(Host{Serve: func(jobscript.Control) bool {
 					offers.Add(1)
 					return take
 				}})()
 				offersWithin := func(d time.Duration) int64 { time.Sleep(d); return offers.Swap(0) }
 				time.Sleep(time.Second)
 				now := time.Now()
-				f.write(script.ControlRun, script.Control{
-					ControlKey: script.ControlKey{At: now.UnixMilli()}, Attempt: 1,
+				f.write(jobscript.ControlRun, jobscript.Control{
+					ControlKey: jobscript.ControlKey{At: now.UnixMilli()}, Attempt: 1,
 					Version: now.UnixMicro(), Expires: now.Add(25 * time.Second).UnixMilli()})
 				if n := offersWithin(time.Second); n == 0 || (take && n > 1) {
 					f.Errorf("got %d offers within a second", n)
@@ -198,7 +199,7 @@ func TestRequestIsOfferedUntilItIsTakenOrExpires(t *testing.T) {
 
 func TestTrackCancelsARunThatIsAlreadyCovered(t *testing.T) {
 	withFixture(t, func(f *fixture) {
-		f.write(script.ControlCancel, script.Control{Version: 7,
+		f.write(jobscript.ControlCancel, jobscript.Control{Version: 7,
 			Expires: time.Now().Add(time.Hour).UnixMilli()})
 		f.follower.sync(f.Context())
 		for _, c := range []struct {
@@ -209,7 +210,7 @@ func TestTrackCancelsARunThatIsAlreadyCovered(t *testing.T) {
 			ctx, cancel := context.WithCancelCause(f.Context())
 			f.follower.Track(c.job, c.token, cancel)()
 			if got := errors.Is(context.Cause(ctx), ErrRunCanceled); got != c.want ||
-				f.follower.Canceled(c.job, c.token, script.Control{}) != c.want {
+				f.follower.Canceled(c.job, c.token, jobscript.Control{}) != c.want {
 				f.Errorf("%+v: got the cause %v", c, context.Cause(ctx))
 			}
 		}

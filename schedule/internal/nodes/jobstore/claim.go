@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobcommand"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/internal/protocol/command"
@@ -37,9 +39,9 @@ type Claim struct {
 type Outcome struct {
 	quorum.Outcome
 
-	Reads []vote.Read   // each node's record of the tick
-	Early time.Duration // until it is due by the clocks of enough nodes
-	Pause script.Pause  // the job's newest pause on the nodes that answered
+	Reads []vote.Read     // each node's record of the tick
+	Early time.Duration   // until it is due by the clocks of enough nodes
+	Pause jobscript.Pause // the job's newest pause on the nodes that answered
 	// PeriodLead is how much earlier, in ms, a tick was due with another offset that a node knows.
 	PeriodLead int64
 }
@@ -55,7 +57,8 @@ func (out Outcome) Failure() quorum.Failure {
 
 // Claim makes one bid for the claim lock of a tick. It blocks like quorum.Engine.Acquire.
 func (s *Store) Claim(ctx context.Context, c Claim) Outcome {
-	t := &tickRider{claim: c, nodes: s.nodes, known: make([]vote.Read, s.nodes.Len())}
+	t := &tickRider{claim: c, nodes: s.nodes, commands: s.commands,
+		known: make([]vote.Read, s.nodes.Len())}
 	out := s.engine.Acquire(ctx, quorum.Claim{Name: c.Name, Token: c.Token, TTL: c.TTL,
 		Deadline: c.Deadline, Rider: t})
 	if t.out.Reads == nil { // the client's list of nodes is refused
@@ -69,25 +72,26 @@ func (s *Store) Claim(ctx context.Context, c Claim) Outcome {
 type tickRider struct {
 	claim      Claim
 	nodes      *member.Group
+	commands   *jobcommand.Builder
 	known      []vote.Read
-	pause      script.Pause // the newest in any reply
-	periodLead int64        // the largest in any reply
-	out        Outcome      // later replies do not change it
+	pause      jobscript.Pause // the newest in any reply
+	periodLead int64           // the largest in any reply
+	out        Outcome         // later replies do not change it
 }
 
 func (t *tickRider) Prepare(buf *command.AcquireBuffer) {
 	c := t.claim
-	t.nodes.Commands().AsClaim(buf, c.TTL, c.Tick, c.Retention, c.YieldToRecord)
+	t.commands.AsClaim(buf, c.TTL, c.Tick, c.Retention, c.YieldToRecord)
 }
 
 // A claimReply is a node's whole reply to a claim.
 type claimReply struct {
 	reply script.Reply
-	info  script.ClaimInfo
+	info  jobscript.ClaimInfo
 }
 
 func (*tickRider) Parse(text string) (script.Reply, any, error) {
-	reply, info, err := script.ParseClaim(text)
+	reply, info, err := jobscript.ParseClaim(text)
 	return reply, claimReply{reply, info}, err
 }
 
@@ -142,7 +146,7 @@ func (t *tickRider) dueIn(p quorum.Poll, node int) time.Duration {
 }
 
 // readOf extracts the node's record of the tick from its answer to a claim.
-func (t *tickRider) readOf(reply script.Reply, info script.ClaimInfo) vote.Read {
+func (t *tickRider) readOf(reply script.Reply, info jobscript.ClaimInfo) vote.Read {
 	sinceMs := max(reply.Since.Milliseconds(), info.GoneUpTo)
 	return vote.Read{
 		Answered: true,

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/internal/nodes/nodelist"
 	"github.com/quorumlock/quorumlock/internal/nodes/timing"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
@@ -165,7 +165,7 @@ func TestClaimOfATakenTickDoesNotWaitForASlowNode(t *testing.T) {
 func TestClaimOfARerunWaitsForASlowNode(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		token := ledger.RequestOwner(vote.NewToken("test"),
-			script.Control{ControlKey: script.ControlKey{Kind: script.ControlRerun}})
+			jobscript.Control{ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRerun}})
 		if took := f.timeClaimOfTakenTick(token, timeout/2); took != timeout/2 {
 			t.Errorf("the claim took %v, want %v", took, timeout/2)
 		}

@@ -5,16 +5,17 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobcommand"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/internal/nodes/round"
-	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // The kinds of rounds that write a tick's record.
 var (
-	commitKind = &round.Kind{Parse: script.ParseCommit, Enough: round.MajorityDecided}
+	commitKind = &round.Kind{Parse: jobscript.ParseCommit, Enough: round.MajorityDecided}
 	resultKind = &round.Kind{Parse: parseResult, Enough: round.MajorityDecided}
 )
 
@@ -52,7 +53,7 @@ type Commit struct {
 func (s *Store) CommitTick(
 	ctx context.Context, c Commit, voters vote.Set,
 ) (committed bool, errs []NodeErr, err error) {
-	commit := s.nodes.Commands().Commit(c.Name, c.Token, c.Fencing, command.CommitParams{
+	commit := s.commands.Commit(c.Name, c.Token, c.Fencing, jobcommand.CommitParams{
 		Tick: c.Tick, From: c.From, State: c.State, Grace: c.Grace, Retention: c.Retention,
 		Deadline: c.Deadline})
 	tally, errs, err := s.runCommit(ctx, commit, voters, s.engine.Validity(c.TTL, c.Started))
@@ -113,7 +114,7 @@ type Closing struct {
 func (s *Store) CloseTicks(
 	ctx context.Context, c Closing, voters vote.Set,
 ) (closed bool, err error) {
-	commit := c.command(s.nodes.Commands())
+	commit := c.command(s.commands)
 	tally, _, err := s.runCommit(ctx, commit, voters, s.engine.Validity(c.TTL, c.Started))
 	if err != nil {
 		return false, err
@@ -122,24 +123,24 @@ func (s *Store) CloseTicks(
 }
 
 // command returns the command that commits c.
-func (c Closing) command(b *command.Builder) *script.Command {
-	state := script.StateMiss
+func (c Closing) command(b *jobcommand.Builder) *script.Command {
+	state := jobscript.StateMiss
 	if c.Lost {
-		state = script.OutcomeLost
+		state = jobscript.OutcomeLost
 	} else if c.Paused {
-		state = script.StatePause
+		state = jobscript.StatePause
 	} else if c.Skipped {
-		state = script.StateSkip
+		state = jobscript.StateSkip
 	}
 	return b.CommitMany(c.Job, c.Token, c.Fencing, c.Ticks,
-		command.CommitParams{State: state, Grace: c.Grace, Retention: c.Retention})
+		jobcommand.CommitParams{State: state, Grace: c.Grace, Retention: c.Retention})
 }
 
 // CommitResult sends a result to all nodes. It reports whether a majority has the result, or has a
 // later attempt in its place. It blocks until that is decided, for at most NodeTimeout, or until
 // ctx ends.
 func (s *Store) CommitResult(ctx context.Context, w Result) (confirmed bool, err error) {
-	write := s.nodes.Commands().Result(w.Job, w.Schedule, w.Tick, w.Result)
+	write := s.commands.Result(w.Job, w.Schedule, w.Tick, w.Result)
 	r := &round.Round{Nodes: s.nodes, Kind: resultKind}
 	if err := r.Run(ctx, write, s.nodes.All(), 0, s.nodes.RequestTimeout()); err != nil {
 		return false, err
@@ -150,7 +151,7 @@ func (s *Store) CommitResult(ctx context.Context, w Result) (confirmed bool, err
 
 // parseResult parses the reply to a run's result. A later attempt in its place counts as success.
 func parseResult(text string) (script.Reply, error) {
-	reply, err := script.ParseCommit(text)
+	reply, err := jobscript.ParseCommit(text)
 	if reply.Letter == script.Conflict {
 		reply.Letter = script.Done
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
@@ -20,30 +21,30 @@ const maxControlsPerWrite = 128
 // PollControls reads each node's clock and the stamp of its control records, and renews their TTL.
 // It sends one short message to each node. It blocks and fails as ReadTicks does.
 func (s *Store) PollControls(ctx context.Context) (ledger.Controls, []NodeErr, error) {
-	return s.controls(ctx, s.nodes.Commands().PollControls(), member.Light)
+	return s.controls(ctx, s.commands.PollControls(), member.Light)
 }
 
 // ReadControls reads the control records with the given keys from every node, or all records if
 // there are no keys. It blocks and fails as ReadTicks does.
 func (s *Store) ReadControls(
-	ctx context.Context, keys ...script.ControlKey,
+	ctx context.Context, keys ...jobscript.ControlKey,
 ) (ledger.Controls, []NodeErr, error) {
 	kind := member.Light
 	if len(keys) == 0 {
 		kind = member.Heavy
 	}
-	return s.controls(ctx, s.nodes.Commands().GetControls(keys), kind)
+	return s.controls(ctx, s.commands.GetControls(keys), kind)
 }
 
 // RereadControls returns all records, as ReadControls does, but a node sends only those that were
 // written since its last answer. last has those answers by node, and starts as zero values.
 // RereadControls updates it, so its result is valid only until the next call.
 func (s *Store) RereadControls(
-	ctx context.Context, last []script.Controls,
+	ctx context.Context, last []jobscript.Controls,
 ) (all ledger.Controls, errs []NodeErr, err error) {
 	all = make(ledger.Controls, s.nodes.Len())
 	errs, err = s.all(ctx, func(ctx context.Context, node int) error {
-		reply, err := s.control(ctx, node, s.nodes.Commands().GetChanges(last[node].Stamp), member.Heavy)
+		reply, err := s.control(ctx, node, s.commands.GetChanges(last[node].Stamp), member.Heavy)
 		if err == nil {
 			last[node] = reply.Complete(last[node].Records)
 			all[node] = &last[node]
@@ -58,19 +59,19 @@ func (s *Store) RereadControls(
 // are stored on a majority if errs leaves one. After a failure they may still be on some nodes,
 // unless err is ErrControlsFull, which means that all nodes refused a record.
 func (s *Store) WriteControls(
-	ctx context.Context, records ...script.Control,
+	ctx context.Context, records ...jobscript.Control,
 ) (errs []NodeErr, err error) {
-	return s.writeControls(ctx, records, s.nodes.Commands().PutControls)
+	return s.writeControls(ctx, records, s.commands.PutControls)
 }
 
 // RepairControls is like WriteControls, for records that some nodes lack. The limit on pauses and
 // requests does not apply, because a node has already accepted them.
-func (s *Store) RepairControls(ctx context.Context, records []script.Control) {
-	_, _ = s.writeControls(ctx, records, s.nodes.Commands().CopyControls)
+func (s *Store) RepairControls(ctx context.Context, records []jobscript.Control) {
+	_, _ = s.writeControls(ctx, records, s.commands.CopyControls)
 }
 
 func (s *Store) writeControls(
-	ctx context.Context, records []script.Control, build func([]script.Control) *script.Command,
+	ctx context.Context, records []jobscript.Control, build func([]jobscript.Control) *script.Command,
 ) (errs []NodeErr, err error) {
 	var writes []*script.Command
 	for some := range slices.Chunk(records, maxControlsPerWrite) {
@@ -105,7 +106,7 @@ func (s *Store) WatchControls(wake func()) (stop func()) { return s.nodes.WatchC
 
 // ReadAnswer reads the tick of a request from every node, and applies [ledger.DecideAnswer]. It
 // blocks as ReadJob does. If too few nodes answer, the verdict is pending.
-func (s *Store) ReadAnswer(ctx context.Context, req script.Control) ledger.Answer {
+func (s *Store) ReadAnswer(ctx context.Context, req jobscript.Control) ledger.Answer {
 	jobs, _, _ := s.ticks(ctx, afterClaims, req.Job, 0, strconv.FormatInt(req.At, 10))
 	// The claim and the run lock take at most two NodeTimeouts each, and the commit takes one.
 	commitTime := 5 * s.nodes.RequestTimeout()
@@ -131,10 +132,10 @@ func (s *Store) controls(
 // order and no vote, and a repair of many records must not delay ticks.
 func (s *Store) control(
 	ctx context.Context, node int, c *script.Command, kind member.ReadKind,
-) (script.Controls, error) {
+) (jobscript.Controls, error) {
 	reply, err := s.nodes.Read(ctx, node, c, kind|member.Urgent)
 	if err != nil {
-		return script.Controls{}, err
+		return jobscript.Controls{}, err
 	}
-	return script.ParseControls(reply)
+	return jobscript.ParseControls(reply)
 }

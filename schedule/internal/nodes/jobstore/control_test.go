@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
@@ -19,13 +19,13 @@ import (
 
 const controlHash = "ql:h:ql:control"
 
-func pauseOf(job string, version int64) script.Control {
-	return script.Control{ControlKey: script.ControlKey{Kind: script.ControlPause, Job: job},
+func pauseOf(job string, version int64) jobscript.Control {
+	return jobscript.Control{ControlKey: jobscript.ControlKey{Kind: jobscript.ControlPause, Job: job},
 		Version: version, Since: 1000, By: "test"}
 }
 
 // write writes control records, which all nodes must accept.
-func (f *fixture) write(records ...script.Control) {
+func (f *fixture) write(records ...jobscript.Control) {
 	f.t.Helper()
 	if errs, err := f.store.WriteControls(f.t.Context(), records...); errs != nil || err != nil {
 		f.t.Fatalf("WriteControls: %v, %v", errs, err)
@@ -34,7 +34,7 @@ func (f *fixture) write(records ...script.Control) {
 
 func TestControlsAreWrittenPolledAndRead(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
-		var records []script.Control
+		var records []jobscript.Control
 		for i := range 300 { // more than one command holds
 			records = append(records, pauseOf(fmt.Sprint(i), 1))
 		}
@@ -138,8 +138,9 @@ func TestRequestAtItsDeadline(t *testing.T) {
 		t.Run(late.String(), func(t *testing.T) {
 			withEngine(t, 3, func(f *fixture) {
 				now := time.Now()
-				req := script.Control{Version: now.UnixMicro(), Expires: now.UnixMilli() + 100,
-					ControlKey: script.ControlKey{Kind: script.ControlRun, At: now.UnixMilli(), Job: "j"}}
+				req := jobscript.Control{Version: now.UnixMicro(), Expires: now.UnixMilli() + 100,
+					ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRun,
+						At: now.UnixMilli(), Job: "j"}}
 				out := f.store.Claim(f.t.Context(), jobstore.Claim{Name: job, TTL: time.Second, Tick: req.At,
 					Token: ledger.RequestOwner(vote.NewToken("test"), req), Retention: time.Hour,
 					Deadline: now.Add(timeout)})
@@ -151,7 +152,7 @@ func TestRequestAtItsDeadline(t *testing.T) {
 				time.Sleep(late)
 				committed, _, _ := f.store.CommitTick(f.t.Context(), jobstore.Commit{Name: job,
 					Token: out.Token,
-					Tick:  req.At, Fencing: out.Fencing, State: script.StateOnce, Retention: time.Hour,
+					Tick:  req.At, Fencing: out.Fencing, State: jobscript.StateOnce, Retention: time.Hour,
 					Deadline: req.Expires, Started: out.Started, TTL: time.Second}, decision.Nodes)
 				got := f.store.ReadAnswer(f.t.Context(), req)
 				if got.Verdict != want || committed != (late == 0) {
@@ -177,7 +178,7 @@ func TestARepairFitsAlthoughNoNewPauseDoes(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		f.write(pauseOf(strings.Repeat("x", 256<<10-50), 1))
 		pause := pauseOf("j", 1)
-		f.store.RepairControls(f.t.Context(), []script.Control{pause})
+		f.store.RepairControls(f.t.Context(), []jobscript.Control{pause})
 		if read, _, _ := f.store.ReadControls(f.t.Context(), pause.ControlKey); len(read.Newest()) != 1 {
 			t.Errorf("got %v, want the repaired pause", read.Newest())
 		}

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -42,7 +42,7 @@ func (s *Store) readListings(ctx context.Context) (map[string]listing, []NodeErr
 	jobs := make(map[string]listing)
 	var mu sync.Mutex // guards jobs
 	errs, err := s.all(ctx, func(ctx context.Context, node int) error {
-		return s.readList(ctx, node, s.nodes.Commands().ListJobs, func(page []script.ListedJob) {
+		return s.readList(ctx, node, s.commands.ListJobs, func(page []jobscript.ListedJob) {
 			mu.Lock()
 			defer mu.Unlock()
 			for _, j := range page {
@@ -65,7 +65,7 @@ func (s *Store) addListings(ctx context.Context, node int, jobs map[string]listi
 		}
 	}
 	for names := range slices.Chunk(lacking, maxControlsPerWrite) {
-		write := s.nodes.Commands().AddJobs(names, func(name string) int64 { return jobs[name].seen })
+		write := s.commands.AddJobs(names, func(name string) int64 { return jobs[name].seen })
 		if _, err := s.control(ctx, node, write, member.Light); err != nil {
 			return err
 		}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -98,7 +98,7 @@ var proofs = []proof{
 		won := s.winTick(claim)
 		s.dependOnDoubt()
 		committed, _, _ := s.store.CommitTick(s.Context(), jobstore.Commit{Name: claim.Name,
-			Token: won.Token, Tick: claim.Tick, Fencing: won.Fencing, State: script.StateRun,
+			Token: won.Token, Tick: claim.Tick, Fencing: won.Fencing, State: jobscript.StateRun,
 			Grace: time.Minute, Retention: time.Hour, Started: won.Started, TTL: trialTTL},
 			won.Hold.Voters())
 		return committed
@@ -141,16 +141,16 @@ var proofs = []proof{
 	{"result", plainWrite, func(s *trial) bool {
 		s.dependOnDoubt()
 		confirmed, _ := s.store.CommitResult(s.Context(), jobstore.Result{Job: trialJob,
-			Schedule: script.StoredSchedule{Keep: 20, Grace: time.Second, Description: "every day"},
+			Schedule: jobscript.StoredSchedule{Keep: 20, Grace: time.Second, Description: "every day"},
 			Tick:     time.Now().UnixMilli(),
-			Result: script.RunResult{Fencing: 1, Attempt: 1, Outcome: script.OutcomeOK,
+			Result: jobscript.RunResult{Fencing: 1, Attempt: 1, Outcome: jobscript.OutcomeOK,
 				Began: time.Now(), Owner: vote.NewToken("test")}})
 		return confirmed
 	}},
 	{"pause", plainWrite, func(s *trial) bool {
 		s.dependOnDoubt()
-		errs, _ := s.store.WriteControls(s.Context(), script.Control{Version: 1, Since: 1,
-			ControlKey: script.ControlKey{Kind: script.ControlPause, Job: trialJob}})
+		errs, _ := s.store.WriteControls(s.Context(), jobscript.Control{Version: 1, Since: 1,
+			ControlKey: jobscript.ControlKey{Kind: jobscript.ControlPause, Job: trialJob}})
 		return len(errs) == 1
 	}},
 }

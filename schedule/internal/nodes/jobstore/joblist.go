@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
@@ -44,7 +45,7 @@ func (s *Store) JobNames(
 	var mu sync.Mutex // guards seen
 	controls := make(ledger.Controls, s.nodes.Len())
 	errs, err = s.all(ctx, func(ctx context.Context, node int) error {
-		err := s.readList(ctx, node, s.nodes.Commands().ListJobs, func(page []script.ListedJob) {
+		err := s.readList(ctx, node, s.commands.ListJobs, func(page []jobscript.ListedJob) {
 			mu.Lock()
 			defer mu.Unlock()
 			keepNewest(seen, page)
@@ -53,7 +54,7 @@ func (s *Store) JobNames(
 			return err
 		}
 		// Damaged control records must not hide the list.
-		get := s.nodes.Commands().GetControls(nil)
+		get := s.commands.GetControls(nil)
 		if read, err := s.control(ctx, node, get, member.Heavy); err == nil {
 			controls[node] = &read
 		}
@@ -68,7 +69,7 @@ func (s *Store) JobNames(
 }
 
 // keepNewest adds the entries of a page to seen, unless it has later times for them.
-func keepNewest(seen map[string]time.Time, page []script.ListedJob) {
+func keepNewest(seen map[string]time.Time, page []jobscript.ListedJob) {
 	for _, j := range page {
 		if j.Seen.After(seen[j.Name]) {
 			seen[strings.Clone(j.Name)] = j.Seen // do not retain the whole page
@@ -127,16 +128,16 @@ func countUnanswered(errs []NodeErr) (n int) {
 
 // readList passes a node's list of jobs or elections to take, page by page, up to maxJobList.
 func (s *Store) readList(
-	ctx context.Context, node int, pageAfter func(script.ListedJob) *script.Command,
-	take func([]script.ListedJob),
+	ctx context.Context, node int, pageAfter func(jobscript.ListedJob) *script.Command,
+	take func([]jobscript.ListedJob),
 ) error {
 	limit := maxJobList
-	for after := (script.ListedJob{}); limit > 0; {
+	for after := (jobscript.ListedJob{}); limit > 0; {
 		reply, err := s.nodes.Read(ctx, node, pageAfter(after), member.Heavy)
 		if err != nil {
 			return err
 		}
-		page, more, err := script.ParseJobPage(reply)
+		page, more, err := jobscript.ParseJobPage(reply)
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/nodes/round"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
@@ -28,7 +29,7 @@ func (s *Store) LastTicks(ctx context.Context, name string) []LastTick {
 	var seen []LastTick
 	// Ahead needs the time at which each reply arrives.
 	parse := func(text string) (script.Reply, error) {
-		reply, tick, err := script.ParseLastTick(text)
+		reply, tick, err := jobscript.ParseLastTick(text)
 		if err != nil {
 			return reply, err
 		}
@@ -45,7 +46,7 @@ func (s *Store) LastTicks(ctx context.Context, name string) []LastTick {
 		return reply, nil
 	}
 	r := &round.Round{Nodes: s.nodes, Kind: &round.Kind{Parse: parse, Enough: round.MajorityAnswered}}
-	_ = r.ReadAll(ctx, s.nodes.Commands().LastTick(name))
+	_ = r.ReadAll(ctx, s.commands.LastTick(name))
 	mu.Lock()
 	defer mu.Unlock()
 	return slices.Clone(seen)

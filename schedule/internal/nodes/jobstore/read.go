@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // ReadJob reads the newest ticks of a job, and older unfinished ticks, from every node. It blocks
@@ -65,23 +65,23 @@ const maxLightTicks = 8
 // element per node, which is nil if the node did not answer.
 func (s *Store) ticks(
 	ctx context.Context, order readOrder, job string, newest int, further string,
-) (jobs []*script.Job, errs []NodeErr, err error) {
-	key, kind := s.nodes.Commands().Keys.ClaimLock(job), member.Urgent
+) (jobs []*jobscript.Job, errs []NodeErr, err error) {
+	key, kind := s.commands.Keys.ClaimLock(job), member.Urgent
 	if order == afterResults {
-		key = s.nodes.Commands().Keys.Job(job)
+		key = s.commands.Keys.Job(job)
 		kind = member.Light
 	}
-	read := s.nodes.Commands().ReadTicks(key, job, newest, further)
+	read := s.commands.ReadTicks(key, job, newest, further)
 	if newest > maxLightTicks || further == "open" {
 		kind |= member.Heavy
 	}
-	jobs = make([]*script.Job, s.nodes.Len())
+	jobs = make([]*jobscript.Job, s.nodes.Len())
 	errs, err = s.all(ctx, func(ctx context.Context, node int) error {
 		reply, err := s.nodes.Read(ctx, node, read, kind)
 		if err != nil {
 			return err
 		}
-		j, err := script.ParseTicks(reply)
+		j, err := jobscript.ParseTicks(reply)
 		if err != nil {
 			return damagedRecord{err}
 		}

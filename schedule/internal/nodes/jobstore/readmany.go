@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
@@ -30,13 +31,13 @@ func (s *Store) ReadStatuses(ctx context.Context, jobs []string, take func(int, 
 	})
 }
 
-// histories reads jobs in groups of script.MaxJobsPerRead, and passes each job to take. It starts
-// no further group once take has returned false. For newest and further, see ticks.lua.
+// histories reads jobs in groups of jobscript.MaxJobsPerRead, and passes each job to take. It
+// starts no further group once take has returned false. For newest and further, see ticks.lua.
 func (s *Store) histories(
 	ctx context.Context, jobs []string, newest int, further string,
 	take func(int, HistoryRead) (more bool),
 ) {
-	const size = script.MaxJobsPerRead
+	const size = jobscript.MaxJobsPerRead
 	var taken atomic.Int64 // jobs that a goroutine has begun to read
 	var stop atomic.Bool
 	var readers sync.WaitGroup
@@ -72,16 +73,16 @@ type jobGroup struct {
 func (g jobGroup) read(ctx context.Context) []HistoryRead {
 	keys := make([]string, len(g.jobs))
 	for i, job := range g.jobs {
-		keys[i] = g.nodes.Commands().Keys.Job(job)
+		keys[i] = g.commands.Keys.Job(job)
 	}
-	replies := make([][]script.JobReply, g.nodes.Len())
+	replies := make([][]jobscript.JobReply, g.nodes.Len())
 	_, err := g.all(ctx, func(ctx context.Context, node int) (err error) {
 		replies[node], err = g.readNode(ctx, node, keys)
 		return err
 	})
 	reads := make([]HistoryRead, len(g.jobs))
 	for i := range reads {
-		read, jobs := &reads[i], make([]*script.Job, g.nodes.Len())
+		read, jobs := &reads[i], make([]*jobscript.Job, g.nodes.Len())
 		for node := range replies {
 			if reply := &replies[node][i]; reply.Err != nil {
 				read.Errs = append(read.Errs, NodeErr{Node: node, Err: reply.Err})
@@ -100,33 +101,34 @@ func (g jobGroup) read(ctx context.Context) []HistoryRead {
 // job failed, err is the first job's error.
 func (g jobGroup) readNode(
 	ctx context.Context, node int, keys []string,
-) (replies []script.JobReply, err error) {
+) (replies []jobscript.JobReply, err error) {
 	for count := len(keys); len(replies) < len(keys); {
 		from, to := len(replies), min(len(replies)+count, len(keys))
 		text, err := g.nodes.ReadMany(ctx, node, keys[from:to], func(budget int) *script.Command {
-			return g.nodes.Commands().ReadManyTicks(g.jobs[from:to], g.newest, g.further, budget)
+			return g.commands.ReadManyTicks(g.jobs[from:to], g.newest, g.further, budget)
 		})
 		if err != nil && !redisnode.IsErrorReply(err) {
-			return append(replies, slices.Repeat([]script.JobReply{{Err: err}}, len(keys)-from)...), err
+			failed := slices.Repeat([]jobscript.JobReply{{Err: err}}, len(keys)-from)
+			return append(replies, failed...), err
 		}
 		got := parseJobs(text, err, to-from)
 		replies = append(replies, got...)
 		count = 2 * len(got) // do not send many keys that the node will not get to
 	}
-	if !slices.ContainsFunc(replies, func(r script.JobReply) bool { return r.Err == nil }) {
+	if !slices.ContainsFunc(replies, func(r jobscript.JobReply) bool { return r.Err == nil }) {
 		return replies, replies[0].Err
 	}
 	return replies, nil
 }
 
 // parseJobs returns the jobs in a node's answer. An error reply concerns the first job.
-func parseJobs(text string, errorReply error, asked int) []script.JobReply {
+func parseJobs(text string, errorReply error, asked int) []jobscript.JobReply {
 	if errorReply != nil {
-		return []script.JobReply{{Err: errorReply}}
+		return []jobscript.JobReply{{Err: errorReply}}
 	}
-	jobs, err := script.ParseManyTicks(text, asked)
+	jobs, err := jobscript.ParseManyTicks(text, asked)
 	if err != nil {
-		jobs = []script.JobReply{{Err: err}}
+		jobs = []jobscript.JobReply{{Err: err}}
 	}
 	for i := range jobs {
 		if jobs[i].Err != nil {

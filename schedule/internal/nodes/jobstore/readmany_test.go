@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
 )
@@ -61,10 +62,10 @@ func TestOneCallReadsManyShortHistoriesButFewLongOnes(t *testing.T) {
 	for ticks, want := range map[int][2]int{0: {1, 1}, 20: {2, 2}, 100: {3, 8}} {
 		t.Run(fmt.Sprint(ticks, " ticks"), func(t *testing.T) {
 			withEngine(t, 1, func(f *fixture) {
-				for job := range script.MaxJobsPerRead {
+				for job := range jobscript.MaxJobsPerRead {
 					f.storeTicks(job, ticks, "")
 				}
-				f.readStatuses(script.MaxJobsPerRead)
+				f.readStatuses(jobscript.MaxJobsPerRead)
 				if got := f.count(0, "ticks"); got < want[0] || got > want[1] {
 					t.Errorf("got %d calls, want %d to %d", got, want[0], want[1])
 				}

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
@@ -21,7 +22,7 @@ import (
 // hasReads reports whether the batch reads a history.
 func hasReads(b *redisnode.Batch) bool {
 	return slices.ContainsFunc(b.Calls, func(c redisnode.Call) bool {
-		return c.Command.Script == script.Ticks
+		return c.Command.Script == jobscript.Ticks
 	})
 }
 

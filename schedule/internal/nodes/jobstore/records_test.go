@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
@@ -21,10 +21,10 @@ import (
 // resultOf returns the result write for a run that started just now.
 func resultOf(job string) jobstore.Result {
 	now := time.Now()
-	return jobstore.Result{Job: job, Schedule: script.StoredSchedule{Keep: 20, Grace: time.Second,
+	return jobstore.Result{Job: job, Schedule: jobscript.StoredSchedule{Keep: 20, Grace: time.Second,
 		Description: "every day"},
-		Tick: now.UnixMilli(), Result: script.RunResult{Fencing: uint64(now.UnixMicro()), Attempt: 1,
-			Outcome: script.OutcomeOK, Began: now, Owner: "ql1:test/1"}}
+		Tick: now.UnixMilli(), Result: jobscript.RunResult{Fencing: uint64(now.UnixMicro()), Attempt: 1,
+			Outcome: jobscript.OutcomeOK, Began: now, Owner: "ql1:test/1"}}
 }
 
 // A result write does not slow down a release, and needs no batch of its own.

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobcommand"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
-	"github.com/quorumlock/quorumlock/internal/protocol/command"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // JoinRoster lists a replica on every node for lifetime, with the summary of its jobs. It returns
@@ -17,7 +17,7 @@ import (
 func (s *Store) JoinRoster(
 	ctx context.Context, id, summary string, lifetime time.Duration,
 ) (others map[string]string, answered bool) {
-	join := s.nodes.Commands().Roster(id, summary, lifetime)
+	join := s.commands.Roster(id, summary, lifetime)
 	others, listed := make(map[string]string), make(map[string]int)
 	var mu sync.Mutex // guards both maps
 	errs, _ := s.all(ctx, func(ctx context.Context, node int) error {
@@ -37,24 +37,24 @@ func (s *Store) JoinRoster(
 
 // LeaveRoster removes a replica from the roster. It does not block and reports no outcome.
 func (s *Store) LeaveRoster(id string) {
-	s.submit(&pendingWrite{command: s.nodes.Commands().Roster(id, "", 0)})
+	s.submit(&pendingWrite{command: s.commands.Roster(id, "", 0)})
 }
 
 // A TickID names a tick by its job and its scheduled time in ms.
-type TickID = command.TickID
+type TickID = jobcommand.TickID
 
-// Peek reads 1 to script.MaxPeeks ticks from one node, and with locks their run locks. It blocks
+// Peek reads 1 to jobscript.MaxPeeks ticks from one node, and with locks their run locks. It blocks
 // until the node has answered or timed out, or until ctx ends.
 func (s *Store) Peek(
 	ctx context.Context, node int, ticks []TickID, locks bool,
-) ([]script.Peek, error) {
+) ([]jobscript.Peek, error) {
 	kind := member.Urgent
 	if len(ticks) > maxLightTicks {
 		kind |= member.Heavy
 	}
-	reply, err := s.nodes.Read(ctx, node, s.nodes.Commands().Peek(ticks, locks), kind)
+	reply, err := s.nodes.Read(ctx, node, s.commands.Peek(ticks, locks), kind)
 	if err != nil {
 		return nil, err
 	}
-	return script.ParsePeeks(reply, len(ticks))
+	return jobscript.ParsePeeks(reply, len(ticks))
 }

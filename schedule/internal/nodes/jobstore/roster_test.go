@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
 )
 
@@ -39,8 +39,8 @@ func TestPeekReadsRunLocksOnlyOnRequest(t *testing.T) {
 		ticks := []jobstore.TickID{{Job: "report", At: 1}, {Job: "report", At: 2}, {Job: "new", At: 1}}
 		for locks, holder := range map[bool]string{false: "", true: "ql1:test/1"} {
 			got, err := f.store.Peek(f.t.Context(), 0, ticks, locks)
-			if err != nil || got[0].Record.State != script.StateOnce || got[0].Holder != holder ||
-				got[1].Result.Fencing != 8 || got[2] != (script.Peek{}) {
+			if err != nil || got[0].Record.State != jobscript.StateOnce || got[0].Holder != holder ||
+				got[1].Result.Fencing != 8 || got[2] != (jobscript.Peek{}) {
 				f.t.Errorf("locks %t: got %+v, %v, want a record with holder %q, a result and nothing",
 					locks, got, err, holder)
 			}

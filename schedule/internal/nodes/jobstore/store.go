@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobcommand"
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/internal/nodes/round"
@@ -14,12 +15,15 @@ import (
 // A Store reads and writes the records of jobs on all nodes. Its methods may be called
 // concurrently.
 type Store struct {
-	nodes  *member.Group
-	engine *quorum.Engine
+	nodes    *member.Group
+	engine   *quorum.Engine
+	commands *jobcommand.Builder
 }
 
 // New returns the Store on the nodes of an engine.
-func New(nodes *member.Group, engine *quorum.Engine) *Store { return &Store{nodes, engine} }
+func New(nodes *member.Group, engine *quorum.Engine) *Store {
+	return &Store{nodes, engine, jobcommand.NewBuilder(nodes.Commands())}
+}
 
 // Nodes returns the nodes that have the records.
 func (s *Store) Nodes() *member.Group { return s.nodes }

@@ -8,24 +8,25 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobcommand"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
-	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // A Result is the result of a run. It also stores the job's schedule on nodes that have none.
 type Result struct {
 	Job      string
-	Schedule script.StoredSchedule
+	Schedule jobscript.StoredSchedule
 	Tick     int64 // the scheduled time, in ms
-	Result   script.RunResult
+	Result   jobscript.RunResult
 }
 
 // An Announcement stores a job's schedule, and adds the job to the list of jobs.
 type Announcement struct {
 	Job       string
-	Schedule  script.StoredSchedule
-	Announcer script.Announcer
+	Schedule  jobscript.StoredSchedule
+	Announcer jobscript.Announcer
 	Unlisted  bool // the job is not added to the list
 
 	// Refresh announces the job only to nodes that have a different schedule or none. A refresh is
@@ -68,14 +69,14 @@ func (s *Store) SendResult(r Result) (confirmed func() bool) {
 }
 
 func (s *Store) resultWrite(r Result) *pendingWrite {
-	return &pendingWrite{command: s.nodes.Commands().Result(r.Job, r.Schedule, r.Tick, r.Result),
+	return &pendingWrite{command: s.commands.Result(r.Job, r.Schedule, r.Tick, r.Result),
 		until: time.Now().Add(retryPeriod)}
 }
 
 // Announce sends an announcement to all nodes, as WriteResult sends a result.
 func (s *Store) Announce(a Announcement) (sent <-chan struct{}) {
 	w := &pendingWrite{onConflict: a.OnConflict, onWatch: a.OnWatch,
-		command: s.nodes.Commands().Announce(a.Job, a.Schedule, command.AnnounceParams{
+		command: s.commands.Announce(a.Job, a.Schedule, jobcommand.AnnounceParams{
 			By: a.Announcer, Started: a.Started, Refresh: a.Refresh, Unlisted: a.Unlisted})}
 	if !a.Refresh {
 		w.until = time.Now().Add(retryPeriod)
@@ -89,13 +90,13 @@ func (s *Store) HoldTicks(
 	job string, first, last time.Time, ttl time.Duration,
 ) (sent <-chan struct{}) {
 	return s.submit(&pendingWrite{
-		command: s.nodes.Commands().Hold(job, first.UnixMilli(), last.UnixMilli(), ttl.Milliseconds())})
+		command: s.commands.Hold(job, first.UnixMilli(), last.UnixMilli(), ttl.Milliseconds())})
 }
 
 // WriteUnrecorded counts ticks that were closed without a record. interval is the time from the
 // last of them to the next tick. It does not block and reports no outcome.
-func (s *Store) WriteUnrecorded(job string, span script.PrunedSpan, interval time.Duration) {
-	s.submit(&pendingWrite{command: s.nodes.Commands().Unrecorded(job, span, interval.Milliseconds())})
+func (s *Store) WriteUnrecorded(job string, span jobscript.PrunedSpan, interval time.Duration) {
+	s.submit(&pendingWrite{command: s.commands.Unrecorded(job, span, interval.Milliseconds())})
 }
 
 // WriteWaiting replaces the list of a job's missed ticks that wait for a catch-up run, and of its
@@ -107,22 +108,22 @@ func (s *Store) WriteWaiting(job string, ticks []time.Time, forRun ...time.Time)
 		words[i] = strconv.FormatInt(at.UnixMilli(), 10)
 	}
 	for _, at := range forRun {
-		words = append(words, script.WaitsForRun+strconv.FormatInt(at.UnixMilli(), 10))
+		words = append(words, jobscript.WaitsForRun+strconv.FormatInt(at.UnixMilli(), 10))
 	}
-	s.submit(&pendingWrite{command: s.nodes.Commands().Waiting(job, strings.Join(words, " "))})
+	s.submit(&pendingWrite{command: s.commands.Waiting(job, strings.Join(words, " "))})
 }
 
 // WriteRetry stores the last failed call of the run of a tick, given in ms. It does not block and
 // reports no outcome. The write is not retried, because one node is enough to show it.
-func (s *Store) WriteRetry(job string, tick int64, retry script.Retry) {
-	s.submit(&pendingWrite{command: s.nodes.Commands().Retry(job, tick, retry)})
+func (s *Store) WriteRetry(job string, tick int64, retry jobscript.Retry) {
+	s.submit(&pendingWrite{command: s.commands.Retry(job, tick, retry)})
 }
 
 // WriteOwed replaces the report of a job's owed ticks. It does not block. The result waits for at
 // most NodeTimeout, and says whether a majority has the report. The write is not retried, because
 // it could then replace a newer report.
-func (s *Store) WriteOwed(job string, report script.OwedReport) func(context.Context) bool {
-	w := &pendingWrite{command: s.nodes.Commands().Owed(job, "owed", report.String())}
+func (s *Store) WriteOwed(job string, report jobscript.OwedReport) func(context.Context) bool {
+	w := &pendingWrite{command: s.commands.Owed(job, "owed", report.String())}
 	sent := s.submit(w)
 	return func(ctx context.Context) bool {
 		select {
@@ -134,8 +135,8 @@ func (s *Store) WriteOwed(job string, report script.OwedReport) func(context.Con
 }
 
 // WriteGivenUp adds to the ticks of a job that were given up, as WriteResult sends a result.
-func (s *Store) WriteGivenUp(job string, ticks script.GivenUp) (sent <-chan struct{}) {
-	return s.submit(&pendingWrite{command: s.nodes.Commands().Owed(job, "givenup", ticks.String()),
+func (s *Store) WriteGivenUp(job string, ticks jobscript.GivenUp) (sent <-chan struct{}) {
+	return s.submit(&pendingWrite{command: s.commands.Owed(job, "givenup", ticks.String()),
 		until: time.Now().Add(retryPeriod)})
 }
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobcommand"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 )
 
@@ -79,7 +79,7 @@ func pausesEnd(h ledger.JobHistory) time.Time {
 	if h.Pause.Until > 0 {
 		return time.UnixMilli(h.Pause.Until).UTC()
 	}
-	return h.ReadAt.Add(-command.ControlTTL)
+	return h.ReadAt.Add(-jobcommand.ControlTTL)
 }
 
 // firstListed returns the time from which a history lists each tick. It also has a few older ones.

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 )
 
 // RefreshJob is like RefreshLocal for one of this replica's jobs, and leaves the others as they
@@ -16,7 +16,7 @@ import (
 //   - No majority has answered in time.
 func (c *Cache) RefreshJob(ctx context.Context, name string) (current bool) {
 	names := c.replica.LocalNames()
-	if len(names) <= script.MaxJobsPerRead || !slices.Contains(names, name) {
+	if len(names) <= jobscript.MaxJobsPerRead || !slices.Contains(names, name) {
 		return false
 	}
 	read := c.jobRefresh.start(func() { c.readJob(name) })

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/backend"
@@ -110,19 +110,19 @@ func WithinDeadline(ctx context.Context, wait time.Duration) time.Duration {
 }
 
 // Key returns the key of the job's control record of a kind.
-func (a *Action) Key(kind script.ControlKind) script.ControlKey {
-	return script.ControlKey{Kind: kind, Job: a.Job}
+func (a *Action) Key(kind jobscript.ControlKind) jobscript.ControlKey {
+	return jobscript.ControlKey{Kind: kind, Job: a.Job}
 }
 
 // NextPauseRecord returns an empty pause record that wins over the job's current one, even if the
 // nodes' clocks have gone back.
-func (a *Action) NextPauseRecord() script.Control {
-	return script.Control{ControlKey: a.Key(script.ControlPause),
+func (a *Action) NextPauseRecord() jobscript.Control {
+	return jobscript.Control{ControlKey: a.Key(jobscript.ControlPause),
 		Version: max(a.Now.UnixMicro(), a.History.Pause.Version+1)}
 }
 
 // Write stores a record under the client's Identity. It fails unless a majority has confirmed.
-func (a *Action) Write(ctx context.Context, record script.Control) error {
+func (a *Action) Write(ctx context.Context, record jobscript.Control) error {
 	record.By = a.Identity
 	errs, err := a.Store.WriteControls(ctx, record)
 	if errors.Is(err, jobstore.ErrControlsFull) {

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
@@ -76,7 +76,7 @@ func triggerOnce(ctx context.Context, c *redlock.Client, job, key string) (time.
 			return err
 		}
 		for _, req := range nodes.Newest() {
-			if req.Kind == script.ControlRun && req.Job == job && req.Reason == key {
+			if req.Kind == jobscript.ControlRun && req.Job == job && req.Reason == key {
 				tick, err = a.follow(ctx, req, maxTTL)
 				return err
 			}
@@ -92,7 +92,7 @@ func triggerOnce(ctx context.Context, c *redlock.Client, job, key string) (time.
 // follow waits for the answer to another caller's request for a manual run. That caller may still
 // extend the request, up to maxTTL after its time.
 func (a *Action) follow(
-	ctx context.Context, req script.Control, maxTTL time.Duration,
+	ctx context.Context, req jobscript.Control, maxTTL time.Duration,
 ) (Run, error) {
 	req.Expires = max(req.Expires, req.At+maxTTL.Milliseconds())
 	answer, err := a.awaitAnswer(ctx, req, time.Now().Add(maxTTL))

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -39,9 +39,9 @@ type Run struct {
 
 // RerunRequest returns the request to run a tick again, without a deadline. It names the fencing
 // token of the run that the history shows. A replica replaces no later run.
-func (a *Action) RerunRequest(ctx context.Context, at time.Time) (script.Control, error) {
-	req := script.Control{Version: a.Now.UnixMicro(), Attempt: 1,
-		ControlKey: script.ControlKey{Kind: script.ControlRerun, At: at.UnixMilli(), Job: a.Job}}
+func (a *Action) RerunRequest(ctx context.Context, at time.Time) (jobscript.Control, error) {
+	req := jobscript.Control{Version: a.Now.UnixMicro(), Attempt: 1,
+		ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRerun, At: at.UnixMilli(), Job: a.Job}}
 	last, err := a.readTick(ctx, req.At)
 	if err != nil {
 		return req, err
@@ -81,7 +81,7 @@ func (a *Action) readTick(ctx context.Context, at int64) (ledger.TickStatus, err
 }
 
 // Request stores a request, and waits until a replica has taken it or none can.
-func (a *Action) Request(ctx context.Context, req script.Control) (Run, error) {
+func (a *Action) Request(ctx context.Context, req jobscript.Control) (Run, error) {
 	if err := blockedError(a.Snapshot, req); err != nil {
 		return Run{}, err
 	}
@@ -130,7 +130,7 @@ func requestResult(tick Run, answer ledger.Answer, err error) (Run, error) {
 
 // blockedError returns an error if a replica holds the job's run lock, or if the job owes a tick
 // that precedes the request's.
-func blockedError(job ledger.Snapshot, req script.Control) error {
+func blockedError(job ledger.Snapshot, req jobscript.Control) error {
 	if holder, _ := job.RunLockHolder(0); holder != "" {
 		return TakenError{claim.ErrTickOverlap, "a run is in progress on " + safetext.Text(holder)}
 	}
@@ -146,7 +146,7 @@ func blockedError(job ledger.Snapshot, req script.Control) error {
 // they still do not show that some time after the deadline. If the request has expired while
 // the job is blocked, the error is that of blockedError.
 func (a *Action) awaitAnswer(
-	ctx context.Context, req script.Control, deadline time.Time,
+	ctx context.Context, req jobscript.Control, deadline time.Time,
 ) (ledger.Answer, error) {
 	giveUp := deadline.Add(4*a.NodeTimeout + time.Second)
 	var failure quorum.Failure

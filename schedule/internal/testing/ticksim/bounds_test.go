@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -42,7 +42,7 @@ func (c *checker) checkBounds() {
 			tick.checkMissedInTime()
 			for _, log := range h.withRequests() {
 				for cm := range log.commits {
-					if cm.isRun() && cm.state != script.StateRun && log.onMajority(cm, len(c.nodes)) {
+					if cm.isRun() && cm.state != jobscript.StateRun && log.onMajority(cm, len(c.nodes)) {
 						tick.checkRecoveredInTime(log, cm)
 					}
 				}
@@ -89,7 +89,7 @@ func (c tickCheck) checkRecoveredInTime(log *tickLog, cm commit) {
 	left := log.commits[cm] &^ c.restarted(log.commitTimes[cm], ended.Add(lostWithin))
 	for _, t := range c.registrations {
 		bound, waits := lostWithin, []fault(nil)
-		if t.job.attempts > cm.attempt() && cm.state != script.StateOnce {
+		if t.job.attempts > cm.attempt() && cm.state != jobscript.StateOnce {
 			waits = c.obstaclesToLateRuns()
 			if isAttempt {
 				bound = attemptWithin

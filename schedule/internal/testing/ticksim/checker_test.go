@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -182,7 +182,7 @@ func (c *checker) onWaiting(e fakenode.Executed) {
 	for i, list := range e.Args[len(e.Args)/2:] {
 		job := strings.TrimPrefix(e.Args[i], "ql:h:ql:job:")
 		for tick := range strings.FieldsSeq(list) {
-			at, _ := strconv.ParseInt(strings.TrimPrefix(tick, script.WaitsForRun), 10, 64)
+			at, _ := strconv.ParseInt(strings.TrimPrefix(tick, jobscript.WaitsForRun), 10, 64)
 			if h := c.logOf(tickID{job, at}); h.listedAt.IsZero() {
 				h.listedAt = time.Now()
 			}

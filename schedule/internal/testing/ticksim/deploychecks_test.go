@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
@@ -156,7 +156,7 @@ func (c tickCheck) checkOutcome(excuse func() *excuse) {
 		return
 	}
 	why := noResultPromised
-	if !c.h.hasState(script.StateRun) {
+	if !c.h.hasState(jobscript.StateRun) {
 		why = excuse()
 	} else if len(c.h.runs) == 0 {
 		why = neverStarted

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -170,7 +170,7 @@ func (c *checker) isAccurate(r schedule.TickRecord, h *tickLog, readAt time.Time
 				run.by.faultDuring(run.began, time.Now()) == ""
 		})
 	case schedule.FateNoResult:
-		return h.hasState(script.StateRun)
+		return h.hasState(jobscript.StateRun)
 	case schedule.FateRunning:
 		p := c.processes[r.Replica]
 		return p != nil && !h.lastCommitBy(p).IsZero()

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -73,24 +73,24 @@ func (c *Claimer) startOnTime(
 func (c *Claimer) commitPaused(
 	ctx context.Context, t Tick, out jobstore.Outcome, ttl time.Duration,
 ) result {
-	if err := c.commit(ctx, t, out, ttl, script.StatePause); err != nil {
+	if err := c.commit(ctx, t, out, ttl, jobscript.StatePause); err != nil {
 		return result{err: err}
 	}
 	newGrant(t, out).recordPaused()
-	return result{err: c.takenError(t, out.Token, script.StatePause), final: true}
+	return result{err: c.takenError(t, out.Token, jobscript.StatePause), final: true}
 }
 
 // commitSkipped commits a tick as skipped. held says which replica has the run lock.
 func (c *Claimer) commitSkipped(
 	ctx context.Context, t Tick, out jobstore.Outcome, ttl time.Duration, held error,
 ) result {
-	if err := c.commit(ctx, t, out, ttl, script.StateSkip); err != nil {
+	if err := c.commit(ctx, t, out, ttl, jobscript.StateSkip); err != nil {
 		return result{err: err}
 	}
 	// Also store a run result, so that every node shows the tick as skipped. A result goes to all
 	// nodes. The commit has reached only the nodes that granted the claim, which may be a bare
 	// majority.
-	newGrant(t, out).RecordResult(script.OutcomeSkip, t.At.UTC(), 0, nil)
+	newGrant(t, out).RecordResult(jobscript.OutcomeSkip, t.At.UTC(), 0, nil)
 	return result{final: true, err: &Error{Kind: ErrTickOverlap, Job: c.Job, At: t.At,
 		Detail: overlapDetail, Cause: held}}
 }
@@ -202,11 +202,11 @@ func (c *Claimer) startState(t Tick) string {
 	case t.Retry.Number > 0:
 		return strconv.Itoa(t.Retry.Number)
 	case c.MaxAttempts > 1:
-		return script.StateTry
+		return jobscript.StateTry
 	case t.Recorder.KeepsResults() && !c.AllowOverlap:
-		return script.StateOnce
+		return jobscript.StateOnce
 	}
-	return script.StateRun
+	return jobscript.StateRun
 }
 
 // acquireRunLock acquires the run lock for a claim that was won. After an error the run must not

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -162,9 +162,9 @@ func (c *Claimer) takenError(t Tick, owner, state string, errs ...member.NodeErr
 	e := &Error{Kind: ErrTickTaken, Job: c.Job, At: t.At, Cause: c.Access.Error("tick", c.Job,
 		quorum.Failure{Kind: redlock.ErrHeld, Holder: owner, Errs: errs})}
 	switch state {
-	case script.StatePause:
+	case jobscript.StatePause:
 		e.Kind = ErrTickPaused
-	case script.StateSkip:
+	case jobscript.StateSkip:
 		e.Detail = "skipped: " + overlapDetail
 	}
 	return e

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/sealed/wiring"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -94,7 +94,7 @@ func (c *Claimer) commitOn(t *testing.T, tick Tick, out jobstore.Outcome, nodes 
 		set |= 1 << n
 	}
 	ok, _, err := c.Access.Store.CommitTick(t.Context(), jobstore.Commit{Name: c.lockName(),
-		Token: out.Token, Tick: tick.ID(), Fencing: out.Fencing, State: script.StateRun,
+		Token: out.Token, Tick: tick.ID(), Fencing: out.Fencing, State: jobscript.StateRun,
 		Grace: tick.Grace, Retention: tick.RecordTTL(), From: tick.coveredFrom(), Started: out.Started,
 		TTL: time.Second}, set)
 	if err != nil {

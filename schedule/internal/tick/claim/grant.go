@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
@@ -109,18 +109,18 @@ func (g *Grant) AwaitResult() bool { return g.confirmed == nil || g.confirmed() 
 // It sends the error, the number of failed calls, and the time of the next call. It does not block.
 func (g *Grant) RecordRetry(failed int, next time.Time, err error) {
 	if g.recorder.KeepsResults() {
-		g.recorder.store.WriteRetry(g.recorder.job, g.At.UnixMilli(), script.Retry{
+		g.recorder.store.WriteRetry(g.recorder.job, g.At.UnixMilli(), jobscript.Retry{
 			Fencing: g.Fencing, Failed: failed, Next: next,
 			Err: storedError(err)})
 	}
 }
 
 // errPaused is stored as the error of a paused tick.
-var errPaused = errors.New(script.StatePause)
+var errPaused = errors.New(jobscript.StatePause)
 
 // recordPaused stores a run result with the outcome "skip" for a paused tick. With it, one node's
 // answer shows a peek that the tick is closed; see package roster.
-func (g *Grant) recordPaused() { g.RecordResult(script.OutcomeSkip, g.At, 0, errPaused) }
+func (g *Grant) recordPaused() { g.RecordResult(jobscript.OutcomeSkip, g.At, 0, errPaused) }
 
 // confirmInterval is the time between two tries of ConfirmResult.
 const confirmInterval = time.Second
@@ -161,7 +161,7 @@ func (g *Grant) ConfirmResult(
 func (g *Grant) resultWrite(
 	outcome string, began time.Time, took time.Duration, err error,
 ) jobstore.Result {
-	run := script.RunResult{Fencing: g.Fencing, Attempt: g.Attempt, Outcome: outcome, Began: began,
+	run := jobscript.RunResult{Fencing: g.Fencing, Attempt: g.Attempt, Outcome: outcome, Began: began,
 		Took: took, Owner: g.owner}
 	if err != nil {
 		run.Err = storedError(err)

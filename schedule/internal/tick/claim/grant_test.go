@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
@@ -31,7 +31,7 @@ func TestResentResultClosesATickOnlyIfNoScanReportsIt(t *testing.T) {
 				tick := runner.recordedTick(time.Now())
 				g := runner.mustWin(n.T, tick)
 				accept := n.refuse("result")
-				g.RecordResult(script.OutcomeFail, tick.At, time.Second, context.Canceled)
+				g.RecordResult(jobscript.OutcomeFail, tick.At, time.Second, context.Canceled)
 				time.Sleep(70 * time.Second) // until the client no longer retries that write
 				accept()
 				if scene.scanned {

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
 )
@@ -97,17 +97,17 @@ func (l *LateClaim) Start(ctx context.Context, t Tick) *Grant {
 
 // CloseMissed commits ticks, oldest first, as missed. It reports whether a majority confirmed.
 func (l *LateClaim) CloseMissed(ctx context.Context, ticks []Tick) bool {
-	return l.close(ctx, ticks, script.StateMiss)
+	return l.close(ctx, ticks, jobscript.StateMiss)
 }
 
 // CloseLost commits ticks, oldest first, as lost. It reports whether a majority confirmed.
 func (l *LateClaim) CloseLost(ctx context.Context, ticks []Tick) bool {
-	return l.close(ctx, ticks, script.OutcomeLost)
+	return l.close(ctx, ticks, jobscript.OutcomeLost)
 }
 
 // ClosePaused commits ticks, oldest first, as paused. It reports whether a majority confirmed.
 func (l *LateClaim) ClosePaused(ctx context.Context, ticks []Tick) bool {
-	if !l.close(ctx, ticks, script.StatePause) {
+	if !l.close(ctx, ticks, jobscript.StatePause) {
 		return false
 	}
 	for _, t := range ticks[max(0, len(ticks)-ledger.MaxTicks):] {
@@ -124,17 +124,17 @@ func (l *LateClaim) ClosePaused(ctx context.Context, ticks []Tick) bool {
 func (l *LateClaim) CloseSkipped(
 	ctx context.Context, ticks []Tick, skipped func(at time.Time, err error),
 ) bool {
-	if !l.close(ctx, ticks, script.StateSkip) {
+	if !l.close(ctx, ticks, jobscript.StateSkip) {
 		return false
 	}
 	for _, t := range ticks[max(0, len(ticks)-ledger.MaxTicks):] {
-		newGrant(t, l.out).RecordResult(script.OutcomeSkip, t.At.UTC(), 0, nil)
+		newGrant(t, l.out).RecordResult(jobscript.OutcomeSkip, t.At.UTC(), 0, nil)
 	}
 	l.Release() // skipped calls the application
 	for _, t := range ticks {
 		skipped(t.At, &Error{Kind: ErrTickOverlap, Job: l.claimer.Job, At: t.At,
 			Detail: "it waited for a run until the next tick was due",
-			Cause:  l.claimer.takenError(t, l.out.Token, script.StateSkip).Cause})
+			Cause:  l.claimer.takenError(t, l.out.Token, jobscript.StateSkip).Cause})
 	}
 	return true
 }
@@ -145,8 +145,8 @@ func (l *LateClaim) CloseSkipped(
 func (l *LateClaim) close(ctx context.Context, ticks []Tick, state string) bool {
 	c, last := l.claimer, ticks[len(ticks)-1]
 	closing := jobstore.Closing{Job: c.Job, Token: l.out.Token, Fencing: l.out.Fencing,
-		Lost: state == script.OutcomeLost, Paused: state == script.StatePause,
-		Skipped: state == script.StateSkip, Grace: last.Grace, Retention: last.RecordTTL(),
+		Lost: state == jobscript.OutcomeLost, Paused: state == jobscript.StatePause,
+		Skipped: state == jobscript.StateSkip, Grace: last.Grace, Retention: last.RecordTTL(),
 		Started: l.out.Started, TTL: l.ttl}
 	for _, t := range ticks[max(0, len(ticks)-ledger.MaxTicks):] {
 		closing.Ticks = append(closing.Ticks, t.ID())

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -36,7 +36,7 @@ var ErrOutdated = errors.New("schedule: the checkpoint may have moved during the
 func (c *Claimer) ClaimOwed(
 	ctx context.Context, t Tick, attempt int, seen ledger.Runs, late bool,
 ) (*Grant, error) {
-	state := script.StateTry
+	state := jobscript.StateTry
 	if attempt > 1 {
 		state = strconv.Itoa(attempt)
 	}
@@ -116,6 +116,6 @@ func (r *Recorder) RecordCommitted(run ledger.Run) bool {
 	// the nodes later, and had the same token, it would replace this success.
 	g := Grant{At: run.At, Attempt: max(run.Attempt, 1), Fencing: run.Token + 1, owner: run.Owner,
 		recorder: r}
-	g.RecordResult(script.OutcomeOK, cmp.Or(run.Began, run.At), run.Took, nil)
+	g.RecordResult(jobscript.OutcomeOK, cmp.Or(run.Began, run.At), run.Took, nil)
 	return true
 }

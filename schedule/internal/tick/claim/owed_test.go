@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 func (c *Claimer) wantOwedTickTaken(t *testing.T, tick Tick) {
@@ -21,8 +21,8 @@ func (c *Claimer) wantOwedTickTaken(t *testing.T, tick Tick) {
 // The replica has not heard of the pause before its claim.
 func TestOwedTickDoesNotStartDuringAPause(t *testing.T) {
 	withFixture(t, func(t *testing.T, f *fixture) {
-		pause := script.Control{Version: time.Now().UnixMicro(), Since: time.Now().UnixMilli(),
-			ControlKey: script.ControlKey{Kind: script.ControlPause, Job: "job"}}
+		pause := jobscript.Control{Version: time.Now().UnixMicro(), Since: time.Now().UnixMilli(),
+			ControlKey: jobscript.ControlKey{Kind: jobscript.ControlPause, Job: "job"}}
 		if _, err := f.b.Access.Store.WriteControls(t.Context(), pause); err != nil {
 			t.Fatal(err)
 		}

@@ -3,8 +3,8 @@ package claim
 import (
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
 )
@@ -15,8 +15,8 @@ import (
 type Recorder struct {
 	store   *jobstore.Store
 	job     string
-	stored  script.StoredSchedule // the schedule as the nodes store it
-	results bool                  // the job keeps a history
+	stored  jobscript.StoredSchedule // the schedule as the nodes store it
+	results bool                     // the job keeps a history
 }
 
 const (
@@ -42,7 +42,7 @@ func NewRecorder(
 	if results && interval > 0 {
 		history = max(history, int(min(minRetention/interval, ledger.MaxTicks)))
 	}
-	return &Recorder{store: store, job: job, results: results, stored: script.StoredSchedule{
+	return &Recorder{store: store, job: job, results: results, stored: jobscript.StoredSchedule{
 		Keep: max(history, minHistory), Grace: grace, Description: spec.Shorten(description)}}
 }
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
@@ -27,14 +27,15 @@ var errRemoved = errors.New("schedule: the job was removed")
 // The run's time is strictly later than the given time. So a request that is made in the very
 // millisecond of the previous run does not collide with that run. Two calls in one millisecond do
 // return the same time; ClaimManual resolves that conflict.
-func NewManualRequest(job string, now time.Time) script.Control {
+func NewManualRequest(job string, now time.Time) jobscript.Control {
 	at := (now.UnixMilli() + 1) | 1
-	return script.Control{ControlKey: script.ControlKey{Kind: script.ControlRun, At: at, Job: job},
-		Version: at * 1000, Attempt: 1}
+	return jobscript.Control{
+		ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRun, At: at, Job: job},
+		Version:    at * 1000, Attempt: 1}
 }
 
 // RequestTick returns the tick that a request asks to run; see UnscheduledTick.
-func (m Template) RequestTick(req script.Control, recordTTL time.Duration) Tick {
+func (m Template) RequestTick(req jobscript.Control, recordTTL time.Duration) Tick {
 	return m.UnscheduledTick(time.UnixMilli(req.At), recordTTL)
 }
 
@@ -56,7 +57,7 @@ func (m Template) UnscheduledTick(at time.Time, recordTTL time.Duration) Tick {
 // While another run holds the run lock, ClaimRequest waits. It blocks until the request is decided,
 // the request expires, the job is removed, or ctx ends. On failure ClaimRequest holds no lock.
 func (c *Claimer) ClaimRequest(
-	ctx context.Context, req script.Control, t Tick, removed func() bool,
+	ctx context.Context, req jobscript.Control, t Tick, removed func() bool,
 ) (*Grant, error) {
 	t.Offset = c.requestOffset(req, nil)
 	t.origin = c.readOrigin(ctx, req)
@@ -95,8 +96,8 @@ func (c *Claimer) ClaimRequest(
 // The result is also "" if the tick's status no longer allows a rerun. Suppose that an operator
 // reruns the tick of 03:00, which looks lost, and that the success of the original run arrives
 // before this read. The Origin would be "done", and the rerun would count for no incident.
-func (c *Claimer) readOrigin(ctx context.Context, req script.Control) ledger.Origin {
-	if req.Kind != script.ControlRerun || c.HasCheckpoint {
+func (c *Claimer) readOrigin(ctx context.Context, req jobscript.Control) ledger.Origin {
+	if req.Kind != jobscript.ControlRerun || c.HasCheckpoint {
 		return ""
 	}
 	history, _, _ := c.Access.Store.ReadTicks(ctx, c.Job, ledger.MaxTicks, req.At)
@@ -116,8 +117,8 @@ func (c *Claimer) readOrigin(ctx context.Context, req script.Control) ledger.Ori
 //
 // If no node has replied with a record, the rerun gets the job's present offset, provided that the
 // present schedule has the tick.
-func (c *Claimer) requestOffset(req script.Control, reads []vote.Read) ledger.Offset {
-	if req.Kind != script.ControlRerun || c.HasCheckpoint {
+func (c *Claimer) requestOffset(req jobscript.Control, reads []vote.Read) ledger.Offset {
+	if req.Kind != jobscript.ControlRerun || c.HasCheckpoint {
 		return ledger.Offset{}
 	}
 	offset, recorded := ledger.RecordedOffset(reads)
@@ -139,7 +140,7 @@ func (c *Claimer) requestOffset(req script.Control, reads []vote.Read) ledger.Of
 //   - This replica's clock is ahead, so the nodes would make the run wait until that time.
 //
 // Changing the time cannot cause a second run, because no other replica knows of the request.
-func (c *Claimer) ClaimManual(ctx context.Context, req script.Control, t Tick) (*Grant, error) {
+func (c *Claimer) ClaimManual(ctx context.Context, req jobscript.Control, t Tick) (*Grant, error) {
 	return c.retry(ctx, t, maxRequestWait, func(deadline time.Time) result {
 		out, decision := c.acquireForRequest(ctx, req, t, deadline)
 		defer out.Abandon()
@@ -161,10 +162,10 @@ func (c *Claimer) ClaimManual(ctx context.Context, req script.Control, t Tick) (
 // acquireForRequest tries once to acquire the claim lock, and decides from the replies whether the
 // request is still to be served.
 func (c *Claimer) acquireForRequest(
-	ctx context.Context, req script.Control, t Tick, deadline time.Time,
+	ctx context.Context, req jobscript.Control, t Tick, deadline time.Time,
 ) (jobstore.Outcome, ledger.RequestDecision) {
 	claim := c.newRequest(t.ID(), t.RecordTTL(), c.claimTTL(maxBaseTTL), deadline)
-	claim.Token = ledger.RequestOwner(c.newToken(t.Offset, req.Kind == script.ControlRerun), req)
+	claim.Token = ledger.RequestOwner(c.newToken(t.Offset, req.Kind == jobscript.ControlRerun), req)
 	claim.Token = t.origin.AddTo(claim.Token)
 	out := c.acquire(ctx, claim)
 	d := ledger.DecideRequest(req, out.Reads, c.IsAbandoned)
@@ -182,7 +183,8 @@ func (c *Claimer) acquireForRequest(
 
 // startRequest starts the run if the claim lock was won and no replica can have served the request.
 func (c *Claimer) startRequest(
-	ctx context.Context, req script.Control, t Tick, out jobstore.Outcome, d ledger.RequestDecision,
+	ctx context.Context, req jobscript.Control, t Tick, out jobstore.Outcome,
+	d ledger.RequestDecision,
 ) result {
 	switch {
 	case out.Err != nil:
@@ -193,7 +195,7 @@ func (c *Claimer) startRequest(
 		return result{err: c.RoundError(ErrTickUndecided, t, out, ""),
 			wait: min(out.Early, runLockInterval)}
 	case t.ObeysPause && c.Controls.Pause(c.Job, out.Pause).InForce():
-		return result{final: true, err: c.takenError(t, out.Token, script.StatePause)}
+		return result{final: true, err: c.takenError(t, out.Token, jobscript.StatePause)}
 	}
 	// Commit only on d.Nodes, the nodes whose clocks have reached the time of the request. Suppose
 	// that a request is made at 03:00:10, and that a node's clock shows 03:00:00. The node takes
@@ -204,15 +206,15 @@ func (c *Claimer) startRequest(
 	// The commit can arrive after the request has expired, while the claim lock is still valid. The
 	// nodes must refuse that commit, or a run would start although Trigger reports that none did.
 	t.deadline = req.Expires
-	state := script.StateRun // never StateTry: a request gets one attempt
+	state := jobscript.StateRun // never StateTry: a request gets one attempt
 	if !c.AllowOverlap && t.Recorder.KeepsResults() {
-		state = script.StateOnce
+		state = jobscript.StateOnce
 	}
 	r := c.lockThenCommit(ctx, t, out, out.Hold.TTL(), state, ErrTickOverlap)
 	if g := r.grant; g != nil {
 		g.Attempt = req.Attempt
-		g.Manual = req.Kind == script.ControlRun
-		g.Rerun = req.Kind == script.ControlRerun
+		g.Manual = req.Kind == jobscript.ControlRun
+		g.Rerun = req.Kind == jobscript.ControlRerun
 	}
 	return r
 }

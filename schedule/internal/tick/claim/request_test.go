@@ -4,13 +4,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 func TestRerunTakesThePresentOffsetOnlyForAScheduledTickWithoutARecord(t *testing.T) {
 	t.Parallel()
-	req := script.Control{ControlKey: script.ControlKey{Kind: script.ControlRerun}}
+	req := jobscript.Control{ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRerun}}
 	for _, c := range []struct {
 		owner     string
 		scheduled bool
@@ -37,10 +37,10 @@ func TestRerunOfATickThatHasSinceSucceededHasNoOrigin(t *testing.T) {
 		tick := f.a.recordedTick(time.Now())
 		g := f.a.mustWin(t, tick)
 		time.Sleep(time.Second)
-		req := script.Control{Version: time.Now().UnixMicro(), Replaces: g.Fencing, Attempt: 2,
-			ControlKey: script.ControlKey{Kind: script.ControlRerun, At: tick.ID(), Job: "job"},
+		req := jobscript.Control{Version: time.Now().UnixMicro(), Replaces: g.Fencing, Attempt: 2,
+			ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRerun, At: tick.ID(), Job: "job"},
 			Expires:    time.Now().Add(time.Minute).UnixMilli()}
-		g.RecordResult(script.OutcomeOK, tick.At, time.Second, nil)
+		g.RecordResult(jobscript.OutcomeOK, tick.At, time.Second, nil)
 		time.Sleep(time.Second)
 		removed := func() bool { return false }
 		if _, err := f.b.ClaimRequest(t.Context(), req, tick, removed); err != nil {

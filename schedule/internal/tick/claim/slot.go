@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
@@ -135,7 +135,7 @@ var ErrRunEnded = errors.New("schedule: the previous run has ended")
 func (c *Claimer) yieldToOwnRun(
 	ctx context.Context, t Tick, out jobstore.Outcome, ttl time.Duration,
 ) result {
-	held := c.takenError(t, out.Token, script.StateSkip).Cause
+	held := c.takenError(t, out.Token, jobscript.StateSkip).Cause
 	switch {
 	case t.OwnRun.Remaining() <= 0:
 		return result{final: true, err: ErrRunEnded}

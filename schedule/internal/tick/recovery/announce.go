@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
 )
 
@@ -130,7 +130,7 @@ func (j *Job) announce(mode announceMode) (sent <-chan struct{}) {
 	}
 	w := jobstore.Announcement{Refresh: refresh, OnConflict: j.announced.noteConflict,
 		OnWatch:   j.Watch,
-		Announcer: script.Announcer{Replica: j.access.Identity, Age: j.announced.age()}}
+		Announcer: jobscript.Announcer{Replica: j.access.Identity, Age: j.announced.age()}}
 	if j.Row != nil {
 		w.Announcer.CountsAfter = j.Row.Since.UnixMilli() - 1
 		w.Announcer.Stopped = stopped

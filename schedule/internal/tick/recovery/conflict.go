@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
 )
@@ -99,8 +99,8 @@ func (l *conflictLog) check(ctx context.Context, jobs []*Job) {
 	}
 }
 
-func (l *conflictLog) warn(job string, c script.ScheduleConflict, jobs int) {
-	replica := func(side script.ConflictSide) string {
+func (l *conflictLog) warn(job string, c jobscript.ScheduleConflict, jobs int) {
+	replica := func(side jobscript.ConflictSide) string {
 		return cmp.Or(safetext.Text(side.Replica), "unknown")
 	}
 	a, b := c.Sides[0], c.Sides[1]

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // With CatchUp.AfterLoss, a tick may start again although most nodes have lost their data for it.
@@ -86,7 +86,7 @@ func asComplete(reads []ledger.LateRead) []ledger.LateRead {
 	return reads
 }
 
-func showsStart(r ledger.LateRead) bool { return r.State == script.StateTry || r.Attempt > 0 }
+func showsStart(r ledger.LateRead) bool { return r.State == jobscript.StateTry || r.Attempt > 0 }
 
 // rememberedTicks returns the ticks that the last scan left open, and that may be repeated after a
 // loss of data.

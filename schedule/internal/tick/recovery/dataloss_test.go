@@ -7,8 +7,8 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
 
@@ -44,9 +44,10 @@ func TestInterruptedRerunIsReportedAfterARestart(t *testing.T) {
 		r.AttemptFinished(first.At)
 
 		s.at("01:10")
-		req := script.Control{Version: time.Now().UnixMicro(), Expires: at("01:11").UnixMilli(),
-			ControlKey: script.ControlKey{Kind: script.ControlRerun, At: first.At.UnixMilli(), Job: "job"},
-			Replaces:   first.Fencing, Attempt: 2}
+		req := jobscript.Control{Version: time.Now().UnixMicro(), Expires: at("01:11").UnixMilli(),
+			ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRerun,
+				At: first.At.UnixMilli(), Job: "job"},
+			Replaces: first.Fencing, Attempt: 2}
 		rerun, err := r.Claimer.ClaimRequest(s.Context(), req,
 			r.Ticks.RequestTick(req, claim.MinRecordTTL), r.Removed)
 		s.must(err)

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 )
@@ -23,7 +23,7 @@ type view struct {
 	history func() ledger.JobHistory // merged on first use
 	periods func() map[int64][]int64 // likewise
 	lineage *lineage
-	pause   script.Pause
+	pause   jobscript.Pause
 	holder  string // of the run lock; "" if unknown
 	held    bool   // the run lock may be held
 }
@@ -298,4 +298,4 @@ func laterRunHoldsLock(history ledger.JobHistory, t pastTick) bool {
 	return len(runs) == 1 && runs[0].At.UnixMilli() != t.ID() && runs[0].Token > t.FirstFencing
 }
 
-func hasReport(r ledger.LateRead) bool { return r.State == script.StateMiss }
+func hasReport(r ledger.LateRead) bool { return r.State == jobscript.StateMiss }

@@ -14,8 +14,8 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
@@ -317,7 +317,7 @@ func (r *replica) runNow() *claim.Grant {
 // finish ends a run successfully.
 func (r *replica) finish(g *claim.Grant) {
 	began := time.UnixMicro(int64(g.Fencing))
-	g.RecordResult(script.OutcomeOK, began, time.Since(began), nil)
+	g.RecordResult(jobscript.OutcomeOK, began, time.Since(began), nil)
 	g.AwaitResult()
 	r.interrupt(g)
 }
@@ -347,17 +347,17 @@ func (r *replica) listWaitingForRun(clock string) {
 
 // pause stores a pause. until is "" if it is still in force.
 func (r *replica) pause(since, until string) {
-	c := script.Control{Since: at(since).UnixMilli()}
+	c := jobscript.Control{Since: at(since).UnixMilli()}
 	if until != "" {
 		c.Until = at(until).UnixMilli()
 		c.Expires = at(until).Add(24 * time.Hour).UnixMilli()
 	}
-	r.writeControl(script.ControlPause, c)
+	r.writeControl(jobscript.ControlPause, c)
 }
 
-func (r *replica) writeControl(kind script.ControlKind, c script.Control) {
+func (r *replica) writeControl(kind jobscript.ControlKind, c jobscript.Control) {
 	r.s.Helper()
-	c.ControlKey = script.ControlKey{Kind: kind, Job: "job"}
+	c.ControlKey = jobscript.ControlKey{Kind: kind, Job: "job"}
 	c.Version = time.Now().UnixMicro()
 	_, err := r.access.Store.WriteControls(r.s.Context(), c)
 	r.s.must(err)

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 )
 
@@ -33,10 +33,10 @@ const maxSinceLead = time.Minute
 // A lineage holds the other schedules of a job. Most jobs have none.
 type lineage struct {
 	job     *Job
-	own     []script.FormerSchedule   // those that this replica has had
-	byNode  [][]script.FormerSchedule // see ledger.Snapshot.OtherSchedules
-	others  map[string]spec.Other     // all of them, by description
-	changed int64                     // when the newest was replaced, in ms
+	own     []jobscript.FormerSchedule   // those that this replica has had
+	byNode  [][]jobscript.FormerSchedule // see ledger.Snapshot.OtherSchedules
+	others  map[string]spec.Other        // all of them, by description
+	changed int64                        // when the newest was replaced, in ms
 }
 
 func (j *Job) newLineage(r ledger.Snapshot) *lineage {
@@ -59,7 +59,7 @@ func (j *Job) newLineage(r ledger.Snapshot) *lineage {
 	return l
 }
 
-func (l *lineage) all() []script.FormerSchedule {
+func (l *lineage) all() []jobscript.FormerSchedule {
 	return append(slices.Concat(l.byNode...), l.own...)
 }
 
@@ -98,9 +98,11 @@ func (l *lineage) formerTime(at time.Time) (former time.Time) {
 // search stops at a schedule that did not have the tick, unless that schedule had ended before the
 // tick's time. The second result is true if the search has stopped in this way.
 func (l *lineage) timeIn(
-	list []script.FormerSchedule, at time.Time,
+	list []jobscript.FormerSchedule, at time.Time,
 ) (former time.Time, lacked bool) {
-	lacksPeriod := func(f script.FormerSchedule) bool { return !l.others[f.Description].Shares(at) }
+	lacksPeriod := func(f jobscript.FormerSchedule) bool {
+		return !l.others[f.Description].Shares(at)
+	}
 	for i, f := range list {
 		other := l.others[f.Description]
 		switch then := other.Counterpart(at); {
@@ -205,15 +207,15 @@ func (j *Job) periodLead(at time.Time) (lead time.Duration) {
 // wasInUse reports whether any replica may still have followed the schedule f at the given time. A
 // replica can follow a schedule for a minute after it was replaced. An f.Until of 0 means that some
 // node still stores f as the job's schedule.
-func wasInUse(f script.FormerSchedule, at time.Time) bool {
-	return f.Until == 0 || at.UnixMilli() <= f.Until+script.FormerLinger
+func wasInUse(f jobscript.FormerSchedule, at time.Time) bool {
+	return f.Until == 0 || at.UnixMilli() <= f.Until+jobscript.FormerLinger
 }
 
 // mayHaveRunEarlier reports whether a replica may have run the given tick at an earlier time,
 // because the former schedule f had the same period with a smaller offset. The argument other is
 // the schedule that f describes. The function ignores f.Since, because a loss of data resets that
 // time.
-func mayHaveRunEarlier(f script.FormerSchedule, other spec.Other, at time.Time) bool {
+func mayHaveRunEarlier(f jobscript.FormerSchedule, other spec.Other, at time.Time) bool {
 	then := other.Counterpart(at)
 	return then.Before(at) && wasInUse(f, then) && other.Shares(at)
 }

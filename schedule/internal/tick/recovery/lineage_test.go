@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 )
@@ -21,7 +21,7 @@ func TestABriefScheduleWithASpreadPassesOnOnlyItsOwnPeriods(t *testing.T) {
 			j, _ := newHourlyJob(t, redlocktest.Start(t, 3), "replica")
 			period := time.Now().Truncate(24 * time.Hour).Add(time.Hour)
 			ms := func(d time.Duration) int64 { return period.Add(d).UnixMilli() }
-			l := &lineage{job: j, others: map[string]spec.Other{}, own: []script.FormerSchedule{
+			l := &lineage{job: j, others: map[string]spec.Other{}, own: []jobscript.FormerSchedule{
 				{Description: brief, Since: ms(time.Second), Until: ms(10 * time.Second)},
 				{Description: j.Spec.Description(), Since: ms(-time.Hour), Until: ms(time.Second)},
 			}}

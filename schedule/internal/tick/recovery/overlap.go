@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobcommand"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/control"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
@@ -56,7 +56,7 @@ func (j *Job) overdueRuns(r ledger.Snapshot, now time.Time) (overdue []pastTick,
 			end = began.Add(j.MaxRunTime + j.access.MaxTTL)
 		}
 		// seen is when the run's replica must have polled the cancel record.
-		seen := time.UnixMilli(cancel.Expires).Add(control.PollInterval - command.ControlTTL)
+		seen := time.UnixMilli(cancel.Expires).Add(control.PollInterval - jobcommand.ControlTTL)
 		if cancel.Cancels(run.Token) && (end.IsZero() || seen.Before(end)) {
 			end = seen
 		}

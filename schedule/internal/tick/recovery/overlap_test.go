@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/command"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobcommand"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 )
 
 var overlapFor20m = options{overlap: true, maxRunTime: 20 * time.Minute}
@@ -16,8 +16,8 @@ func TestCanceledRunWithoutATimeoutIsReported(t *testing.T) {
 		r.claim("01:00")
 		s.at("01:10")
 		r.scan().want()
-		r.writeControl(script.ControlCancel,
-			script.Control{Expires: time.Now().Add(command.ControlTTL).UnixMilli()})
+		r.writeControl(jobscript.ControlCancel,
+			jobscript.Control{Expires: time.Now().Add(jobcommand.ControlTTL).UnixMilli()})
 		s.at("01:11")
 		r.scan().want("lost 01:00")
 	})

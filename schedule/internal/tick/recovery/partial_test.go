@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
 
@@ -20,9 +20,9 @@ func TestReportThatReachedOneNodeIsFinished(t *testing.T) {
 		first, second := time.Now().Add(-3*time.Hour), time.Now().Add(-2*time.Hour)
 		ticks := []pastTick{{Tick: j.Ticks.Tick(first, second)},
 			{Tick: j.Ticks.Tick(second, time.Now())}}
-		report := script.Tick{At: first.UnixMilli(),
-			Record: script.TickRecord{State: script.StateMiss, Owner: "owner", Fencing: 1}}
-		r := ledger.NewSnapshot([]*script.Job{{Ticks: []script.Tick{report}}, {}, {}})
+		report := jobscript.Tick{At: first.UnixMilli(),
+			Record: jobscript.TickRecord{State: jobscript.StateMiss, Owner: "owner", Fencing: 1}}
+		r := ledger.NewSnapshot([]*jobscript.Job{{Ticks: []jobscript.Tick{report}}, {}, {}})
 		b := j.classify(r, allNodes, ticks, time.Now())
 		if len(b.missed) != 1 || !b.missed[0].At.Equal(first) || len(b.toRun) != 1 {
 			t.Errorf("got %d ticks to report and %d to catch up, want the first and the second",

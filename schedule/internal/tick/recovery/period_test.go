@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 )
 
@@ -15,15 +15,15 @@ type node struct {
 	down      bool
 	restarted string
 	pruned    string
-	ticks     []script.Tick
+	ticks     []jobscript.Tick
 }
 
 func onAll(n node) [3]node { return [3]node{n, n, n} }
 
 // snapshotOf returns a reading of the nodes now. Each has the schedules of job.
-func snapshotOf(nodes [3]node, job script.Job) ledger.Snapshot {
+func snapshotOf(nodes [3]node, job jobscript.Job) ledger.Snapshot {
 	ms := func(clock string) int64 { return at(cmp.Or(clock, "00:00")).UnixMilli() }
-	jobs := make([]*script.Job, len(nodes))
+	jobs := make([]*jobscript.Job, len(nodes))
 	for i, n := range nodes {
 		if !n.down {
 			jobs[i] = new(job)
@@ -37,15 +37,16 @@ func snapshotOf(nodes [3]node, job script.Job) ledger.Snapshot {
 }
 
 // committed returns the record of a run without a result. suffix ends its owner token.
-func committed(clock, suffix string) []script.Tick {
-	return []script.Tick{{At: at(clock).UnixMilli(), Record: script.TickRecord{
-		State: script.StateOnce, Owner: "other/token" + suffix, Fencing: uint64(at(clock).UnixMicro())}}}
+func committed(clock, suffix string) []jobscript.Tick {
+	return []jobscript.Tick{{At: at(clock).UnixMilli(), Record: jobscript.TickRecord{
+		State: jobscript.StateOnce, Owner: "other/token" + suffix,
+		Fencing: uint64(at(clock).UnixMicro())}}}
 }
 
 // onlyResult is like committed, for a node that lacks the record.
-func onlyResult(clock, suffix, outcome string) []script.Tick {
+func onlyResult(clock, suffix, outcome string) []jobscript.Tick {
 	t := committed(clock, suffix)[0]
-	return []script.Tick{{At: t.At, Result: script.RunResult{Outcome: outcome, Attempt: 2,
+	return []jobscript.Tick{{At: t.At, Result: jobscript.RunResult{Outcome: outcome, Attempt: 2,
 		Owner: t.Record.Owner, Fencing: t.Record.Fencing}}}
 }
 
@@ -74,7 +75,7 @@ func TestPeriodIsCaughtUpOnlyIfItHasNotRunWithAnotherOffset(t *testing.T) {
 	const every30m = "every 30 minutes"
 	down, restarted := node{down: true}, node{restarted: "01:00:10"}
 	reported := committed("01:00", noOffset)
-	reported[0].Record.State = script.StateMiss
+	reported[0].Record.State = jobscript.StateMiss
 	for name, row := range map[string]struct {
 		offset        time.Duration // the default is 29 s
 		former, until string        // a former schedule, and when it was replaced
@@ -88,7 +89,8 @@ func TestPeriodIsCaughtUpOnlyIfItHasNotRunWithAnotherOffset(t *testing.T) {
 		"its record is left after a loss": {
 			nodes: [3]node{{ticks: committed("01:00", noOffset)}, restarted, restarted}, want: "closed"},
 		"an attempt is left after a loss": {want: "lost",
-			nodes: [3]node{{ticks: onlyResult("01:00", noOffset, script.OutcomeTry)}, restarted, restarted}},
+			nodes: [3]node{{ticks: onlyResult("01:00", noOffset, jobscript.OutcomeTry)},
+				restarted, restarted}},
 
 		"it was due, and has left the history": {former: every30m, until: "01:00:15",
 			nodes: onAll(node{pruned: "01:00:10"}), want: "closed"},
@@ -99,7 +101,7 @@ func TestPeriodIsCaughtUpOnlyIfItHasNotRunWithAnotherOffset(t *testing.T) {
 		"an early release started it": {former: every30m + ", plus 10s", until: "01:05",
 			nodes: onAll(node{ticks: committed("01:00:10", earlyRelease)}), want: "closed"},
 		"only the result of an early release is left": {former: every30m + ", plus 40s", until: "01:05",
-			nodes: [3]node{{ticks: onlyResult("01:00:40", earlyRelease, script.OutcomeOK)}, down,
+			nodes: [3]node{{ticks: onlyResult("01:00:40", earlyRelease, jobscript.OutcomeOK)}, down,
 				{restarted: "01:02"}}, want: "closed"},
 		"an early release started the next tick at its former time": {
 			former: every30m + ", plus 30m29s", until: "00:30",
@@ -112,9 +114,9 @@ func TestPeriodIsCaughtUpOnlyIfItHasNotRunWithAnotherOffset(t *testing.T) {
 			offset := cmp.Or(row.offset, plus29s.Offset)
 			r := s.at("01:40").newReplica("replica",
 				options{when: halfHourly, bounds: spec.Bounds{Offset: offset}, catchUp: catchUpOne})
-			var job script.Job
+			var job jobscript.Job
 			if row.former != "" {
-				job.Former = []script.FormerSchedule{{Description: row.former,
+				job.Former = []jobscript.FormerSchedule{{Description: row.former,
 					Since: at("00:10").UnixMilli(), Until: at(row.until).UnixMilli()}}
 			}
 			got := r.outcome(snapshotOf(row.nodes, job), clockOf(at("01:00").Add(offset)))
@@ -131,18 +133,20 @@ func TestFailedCommitIsNotRecoveredIfItsPeriodHasRunWithAnotherOffset(t *testing
 	t.Parallel()
 	failed, restarted := node{ticks: committed("01:00", ".s0.c")}, node{restarted: "01:10"}
 	for name, row := range map[string]struct {
-		moved []script.Tick // on the third node
+		moved []jobscript.Tick // on the third node
 		want  string
 	}{
-		"the moved tick has a result": {onlyResult("01:00:29", ".s29.c", script.OutcomeOK), "closed"},
+		"the moved tick has a result": {onlyResult("01:00:29", ".s29.c", jobscript.OutcomeOK),
+			"closed"},
 		"it was reported as lost": {
-			onlyResult("01:00:29", ".s29.c", script.OutcomeLost), "closed"},
+			onlyResult("01:00:29", ".s29.c", jobscript.OutcomeLost), "closed"},
 		"its commit may have failed too": {committed("01:00:29", ".s29.c"), "open"},
-		"another period has a result":    {onlyResult("01:00:29", ".s0.c", script.OutcomeOK), "open"},
+		"another period has a result": {onlyResult("01:00:29", ".s0.c", jobscript.OutcomeOK),
+			"open"},
 	} {
 		playAs(t, name, func(s *scene) {
 			r := s.at("01:40").newReplica("replica", options{when: halfHourly})
-			nodes := snapshotOf([3]node{failed, restarted, {ticks: row.moved}}, script.Job{})
+			nodes := snapshotOf([3]node{failed, restarted, {ticks: row.moved}}, jobscript.Job{})
 			if got := r.outcome(nodes, "01:00"); got != row.want {
 				s.Errorf("got %s, want %s", got, row.want)
 			}

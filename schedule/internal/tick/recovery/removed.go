@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 )
@@ -142,7 +142,7 @@ func (j *Job) warnOfRemoved(ticks []pastTick) {
 //
 // A node that was down may have missed a change, and then names an older schedule. So of the nodes
 // that store any former schedule, more than half must name the same one.
-func (l *lineage) endedBySince() []script.FormerSchedule {
+func (l *lineage) endedBySince() []jobscript.FormerSchedule {
 	nodes := make(map[string]int)
 	starts := make(map[string]int64)
 	for _, stored := range l.byNode {
@@ -153,7 +153,7 @@ func (l *lineage) endedBySince() []script.FormerSchedule {
 	}
 	for description, n := range nodes {
 		if 2*n > len(l.byNode) {
-			return []script.FormerSchedule{{Description: description, Since: starts[description],
+			return []jobscript.FormerSchedule{{Description: description, Since: starts[description],
 				Until: l.job.Row.Rescheduled.UnixMilli() - 1}}
 		}
 	}
@@ -161,7 +161,7 @@ func (l *lineage) endedBySince() []script.FormerSchedule {
 }
 
 // isEndedBySince reports whether the row's Since dates the edit that ended a stored schedule.
-func (l *lineage) isEndedBySince(f script.FormerSchedule) bool {
+func (l *lineage) isEndedBySince(f jobscript.FormerSchedule) bool {
 	j := l.job
 	edit := j.Row.Rescheduled.UnixMilli()
 	if edit <= f.Since || edit > f.Until {
@@ -173,7 +173,7 @@ func (l *lineage) isEndedBySince(f script.FormerSchedule) bool {
 	// Suppose that f has a tick at 09:00. While the nodes are down, the row is edited at 08:45 and
 	// again at 09:15. The nodes never see the first edit, so 09:00 seems to have been due. A
 	// replica that loaded the first edit knows that f ended at 08:45, and does not warn of 09:00.
-	cameBetween := func(own script.FormerSchedule) bool {
+	cameBetween := func(own jobscript.FormerSchedule) bool {
 		return own.Since > f.Since && own.Description != f.Description &&
 			own.Description != j.Spec.Description()
 	}

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
@@ -41,12 +41,12 @@ type Row struct {
 	// answer is called.
 	Ask func(answer func(validUntil time.Time, err error))
 
-	former []script.FormerSchedule // of the Jobs that this one follows, newest first
-	reach  atomic.Int64            // the result of rowStart, in ms, if it has reached back to Since
+	former []jobscript.FormerSchedule // of the Jobs that this one follows, newest first
+	reach  atomic.Int64               // rowStart's result, in ms, if it has reached back to Since
 
-	confirmedUntil  atomic.Int64            // see Confirm; in ms
-	confirmedFormer []script.FormerSchedule // like former, but each ends with its confirmedUntil
-	formerSpecs     []spec.Spec             // one for each of confirmedFormer
+	confirmedUntil  atomic.Int64               // see Confirm; in ms
+	confirmedFormer []jobscript.FormerSchedule // like former, but each ends with its confirmedUntil
+	formerSpecs     []spec.Spec                // one for each of confirmedFormer
 	// appeared means that this replica saw the row absent or invalid just before this schedule.
 	appeared bool
 
@@ -93,7 +93,7 @@ func (j *Job) adoptRow(old *Job) {
 func (j *Job) adoptFormer(old *Job, added time.Time) {
 	firstAdded := j.Scanner.config.Clock.At(cmp.Or(old.firstAdded, old.Added))
 	since := clock.Later(firstAdded, old.Row.Since.Add(-time.Millisecond))
-	former := script.FormerSchedule{Description: old.Spec.Description(), Until: added.UnixMilli(),
+	former := jobscript.FormerSchedule{Description: old.Spec.Description(), Until: added.UnixMilli(),
 		Since: cmp.Or(old.Row.reach.Load(), since.UnixMilli())}
 	if j.Row.Edited {
 		j.Row.former = withNewest(former, old.Row.former)
@@ -118,9 +118,9 @@ func (j *Job) otherSchedule(description string) spec.Other {
 }
 
 // withNewest returns a new list of f followed by older. Like a node's list of former schedules, it
-// has at most script.MaxFormer entries.
+// has at most jobscript.MaxFormer entries.
 func withNewest[T any](f T, older []T) []T {
-	return append([]T{f}, older[:min(len(older), script.MaxFormer-1)]...)
+	return append([]T{f}, older[:min(len(older), jobscript.MaxFormer-1)]...)
 }
 
 // confirmed reports whether this replica's copy of the job is known to be current. For a job that

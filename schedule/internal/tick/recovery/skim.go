@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/roster"
 )
@@ -80,13 +80,13 @@ func (k skim) finish(seen []roster.Sighting, now time.Time) bool {
 	closed, wait := len(seen), maxIdleInterval // closed counts the ticks before a running one
 	for i, s := range seen {
 		switch {
-		case closed < i && s.State != script.StateSkip:
+		case closed < i && s.State != jobscript.StateSkip:
 			// An earlier tick, say 01:00, looks running, and this tick, 02:00, was not skipped. A
 			// peek shows only which replica holds the run lock, and not for which tick. The run of
 			// 01:00 may be lost, while the same replica holds the lock for 02:00. Only a scan can
 			// tell. If 02:00 was skipped, it has no run that could hold the lock.
 			return false
-		case s.State == script.StateOnce && s.LockTTL > 0:
+		case s.State == jobscript.StateOnce && s.LockTTL > 0:
 			closed = i
 			wait = j.untilLockCheck(s.LockTTL)
 		case !j.isClosed(s):
@@ -95,7 +95,7 @@ func (k skim) finish(seen []roster.Sighting, now time.Time) bool {
 	}
 	if closed > 0 {
 		state.from = k.expired[closed-1].At
-		state.succeeded = seen[closed-1].Outcome == script.OutcomeOK
+		state.succeeded = seen[closed-1].Outcome == jobscript.OutcomeOK
 		if state.scanned {
 			j.advance(k.expired[:closed], nil)
 		} else { // the ticks from before this replica had the job may still be open
@@ -128,15 +128,15 @@ func (k skim) finish(seen []roster.Sighting, now time.Time) bool {
 // isClosed reports whether a scan would find nothing to do about a tick; see ledger.DecideLate.
 func (j *Job) isClosed(s roster.Sighting) bool {
 	if s.Outcome != "" { // a further attempt can be interrupted too, and a report can be unfinished
-		return s.Outcome != script.OutcomeTry && s.Outcome != script.OutcomeLost
+		return s.Outcome != jobscript.OutcomeTry && s.Outcome != jobscript.OutcomeLost
 	}
 	// The record of a run under OverlapAllow (StateRun) normally closes the tick, even without a
 	// result. But if the job has a timeout, a scan must report a run that still has no result after
 	// the timeout. So the tick is not closed yet. That does not apply to a job without a history,
 	// which never stores results.
-	mayBeOverdue := s.State == script.StateRun && j.MaxRunTime > 0 &&
+	mayBeOverdue := s.State == jobscript.StateRun && j.MaxRunTime > 0 &&
 		j.Ticks.Recorder.KeepsResults()
-	awaitsResult := script.PromisesResult(s.State) || mayBeOverdue
+	awaitsResult := jobscript.PromisesResult(s.State) || mayBeOverdue
 	// A record does not close the tick if this replica has abandoned the claim that wrote it.
 	// Suppose that this replica commits a tick, gets no replies, and gives up. The tick has a
 	// record, but has not run. No other replica can know that, so this replica must scan the job.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/roster"
 )
@@ -84,8 +84,8 @@ func TestSkimLeadsToAScanOnlyIfATickNeedsOne(t *testing.T) {
 func TestSkimRetiresAFinishedJobOnlyAfterASuccess(t *testing.T) {
 	t.Parallel()
 	for outcome, want := range map[string][]string{
-		script.OutcomeOK:   {"retired"},
-		script.OutcomeFail: nil,
+		jobscript.OutcomeOK:   {"retired"},
+		jobscript.OutcomeFail: nil,
 	} {
 		playAs(t, outcome, func(s *scene) {
 			r := s.at("00:59:30").skimmer(options{when: onceAt("01:00")})

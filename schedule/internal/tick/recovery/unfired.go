@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // An unfiredTick is a tick that was due just before the user's gocron set the job's timer. If all
@@ -108,4 +108,4 @@ func wasRerunAfter(r ledger.LateRead, at time.Time) bool {
 	return ledger.IsRerun(r.Owner) && time.UnixMicro(int64(r.Fencing)).After(at)
 }
 
-func wasTaken(r ledger.LateRead) bool { return r.Owner != "" && r.State != script.StateMiss }
+func wasTaken(r ledger.LateRead) bool { return r.Owner != "" && r.State != jobscript.StateMiss }

@@ -3,7 +3,7 @@ package recovery
 import (
 	"testing"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 )
 
 // No timer has fired 02:00, and the record of 01:00 has left the history. Only a manual run between
@@ -18,8 +18,8 @@ func TestUnfiredTickFollowsManualRunsThatDisplacedThePreviousTick(t *testing.T) 
 		playAs(t, manualRun, func(s *scene) {
 			r := s.at("02:00:20").newReplica("replica", options{})
 			r.Unfired(at("02:00"), at("02:00:30"))
-			job := script.Job{ScheduleSince: at("00:30").UnixMilli(),
-				Schedule: script.StoredSchedule{Description: r.Spec.Description()}}
+			job := jobscript.Job{ScheduleSince: at("00:30").UnixMilli(),
+				Schedule: jobscript.StoredSchedule{Description: r.Spec.Description()}}
 			nodes := onAll(node{pruned: "01:10", ticks: committed(manualRun, ".c.m")})
 			if got := r.outcome(snapshotOf(nodes, job), "02:00"); got != want {
 				s.Errorf("got %s, want %s", got, want)

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
 )
@@ -20,9 +20,9 @@ type Sighting struct {
 	Outcome string        // of the result; "" if there is none
 	LockTTL time.Duration // above 0 if the claim's replica has the run lock on a majority
 
-	failed  bool                // too few nodes have answered
-	records []script.TickRecord // one for each node that has answered
-	locked  int                 // how many of those nodes have the run lock of their record's replica
+	failed  bool                   // too few nodes have answered
+	records []jobscript.TickRecord // one for each node that has answered
+	locked  int                    // how many of them have the run lock of their record's replica
 }
 
 // Failed reports whether too few nodes have answered.
@@ -30,7 +30,7 @@ func (s *Sighting) Failed() bool { return s.failed }
 
 // Unrecorded reports whether no node that was asked has a record or a result of the tick.
 func (s *Sighting) Unrecorded() bool {
-	return s.Owner == "" && s.count(script.TickRecord{}) == len(s.records)
+	return s.Owner == "" && s.count(jobscript.TickRecord{}) == len(s.records)
 }
 
 // Peek reads ticks and their run locks, at a small part of the cost of reading their jobs. It
@@ -54,8 +54,8 @@ func (p peeker) peek(ctx context.Context, ticks []jobstore.TickID) []Sighting {
 	seen := make([]Sighting, len(ticks))
 	calls := make(chan struct{}, maxConcurrentPeeks)
 	var wg sync.WaitGroup
-	for from := 0; from < len(ticks); from += script.MaxPeeks {
-		to := min(from+script.MaxPeeks, len(ticks))
+	for from := 0; from < len(ticks); from += jobscript.MaxPeeks {
+		to := min(from+jobscript.MaxPeeks, len(ticks))
 		calls <- struct{}{}
 		wg.Go(func() {
 			p.askNodes(ctx, ticks[from:to], seen[from:to])
@@ -100,7 +100,7 @@ func (p peeker) askNodes(ctx context.Context, ticks []jobstore.TickID, seen []Si
 
 func (p peeker) askNode(
 	ctx context.Context, node int, ticks []jobstore.TickID, canSkip bool,
-) ([]script.Peek, error) {
+) ([]jobscript.Peek, error) {
 	if canSkip {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, p.patience)
@@ -112,10 +112,10 @@ func (p peeker) askNode(
 // inDoubt reports whether another node should be asked. A commit goes to all nodes that vote, so a
 // tick that two nodes lack is probably not taken.
 func (s *Sighting) inDoubt() bool {
-	return s.Owner == "" && s.count(script.TickRecord{}) < 2
+	return s.Owner == "" && s.count(jobscript.TickRecord{}) < 2
 }
 
-func (s *Sighting) count(record script.TickRecord) (n int) {
+func (s *Sighting) count(record jobscript.TickRecord) (n int) {
 	for _, r := range s.records {
 		if r == record {
 			n++
@@ -125,14 +125,14 @@ func (s *Sighting) count(record script.TickRecord) (n int) {
 }
 
 // add takes in one node's answer.
-func (s *Sighting) add(p script.Peek, majority int) {
+func (s *Sighting) add(p jobscript.Peek, majority int) {
 	if result := p.Result; result.Owner != "" {
 		s.Owner = result.Owner
 		s.Outcome = result.Outcome
-		if result.Outcome == script.OutcomeSkip && result.Err == script.StatePause {
-			s.State = script.StatePause
-		} else if result.Outcome == script.OutcomeSkip {
-			s.State = script.StateSkip
+		if result.Outcome == jobscript.OutcomeSkip && result.Err == jobscript.StatePause {
+			s.State = jobscript.StatePause
+		} else if result.Outcome == jobscript.OutcomeSkip {
+			s.State = jobscript.StateSkip
 		}
 		return
 	}

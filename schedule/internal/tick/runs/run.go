@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/control"
@@ -101,12 +101,12 @@ func (r *Run) Store() {
 
 func (r *Run) outcome() string {
 	if r.Err != nil {
-		return script.OutcomeFail
+		return jobscript.OutcomeFail
 	}
 	if r.unknown {
-		return script.OutcomeEnd
+		return jobscript.OutcomeEnd
 	}
-	return script.OutcomeOK
+	return jobscript.OutcomeOK
 }
 
 // Close releases the run lock, reports the end, and waits for the nodes to confirm the result.

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/backend"
@@ -66,7 +66,7 @@ func (r *Runner) open(j Job, g *claim.Grant, endsWith *redlock.Lock) *Run {
 
 // Discard records a grant as failed without running it.
 func (r *Runner) Discard(job string, g *claim.Grant, reason error) {
-	g.RecordResult(script.OutcomeFail, r.Clock.Now(), 0, reason)
+	g.RecordResult(jobscript.OutcomeFail, r.Clock.Now(), 0, reason)
 	r.unlock(job, g.Lock)
 	g.Slot.Release()
 	g.AwaitResult()

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
@@ -136,7 +136,7 @@ func (l *Log) ManualFailed(job string, at time.Time, err error) {
 }
 
 // Request logs the result of a claim for the request of an operator.
-func (l *Log) Request(req script.Control, err error) {
+func (l *Log) Request(req jobscript.Control, err error) {
 	attrs := []any{"job", safetext.Text(req.Job), "at", time.UnixMilli(req.At).UTC(),
 		"kind", string(req.Kind), "by", safetext.Text(req.By)}
 	if err != nil {

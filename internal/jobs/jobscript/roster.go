@@ -1,10 +1,12 @@
-package script
+package jobscript
 
 import (
 	_ "embed"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 //go:embed roster.lua
@@ -14,16 +16,16 @@ var rosterText string
 var peekText string
 
 // Roster lists the replicas that run a Scheduler.
-var Roster = newScript("roster", fieldsText+rosterText, 1)
+var Roster = script.New("roster", script.FieldsText+rosterText, 1)
 
 // MaxPeeks is the maximum number of ticks in one call of peek.lua.
-const MaxPeeks = 250
+const MaxPeeks = script.MaxKeys / 2
 
 // PeekOf returns peek.lua with the number of keys for 1 to MaxPeeks ticks.
-func PeekOf(ticks int) *Script { return &peeks[ticks-1] }
+func PeekOf(ticks int) *script.Script { return &peeks[ticks-1] }
 
-var peeks = func() (all [MaxPeeks]Script) {
-	peek := *newScript("peek", peekText, 0)
+var peeks = func() (all [MaxPeeks]script.Script) {
+	peek := *script.New("peek", peekText, 0)
 	for i := range all {
 		peek.Keys += 2
 		all[i] = peek
@@ -42,9 +44,9 @@ type Peek struct {
 // ParsePeeks parses the reply of peek.lua. A damaged record or result counts as missing.
 func ParsePeeks(text string, asked int) ([]Peek, error) {
 	rest, ok := strings.CutPrefix(text, "+")
-	texts, err := cutTexts(rest)
+	texts, err := script.CutTexts(rest)
 	if !ok || err != nil || len(texts) != 2*asked {
-		return nil, badReply(text)
+		return nil, script.BadReply(text)
 	}
 	peeks := make([]Peek, asked)
 	for i := range peeks {

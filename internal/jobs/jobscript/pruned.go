@@ -1,4 +1,4 @@
-package script
+package jobscript
 
 import (
 	"cmp"
@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 //go:embed pruned.lua
@@ -19,10 +21,10 @@ var unrecordedText string
 
 // The scripts that keep ticks in a job's history, and that count the ticks which it lacks.
 var (
-	Hold = newScriptWithMany("hold", prunedText+holdText,
-		shape{keys: 1, args: 3, ownKeys: 1, ownArgs: 3})
-	Unrecorded = newScriptWithMany("unrecorded", prunedText+unrecordedText,
-		shape{keys: 1, args: 2, ownKeys: 1, ownArgs: 2})
+	Hold = script.NewWithMany("hold", prunedText+holdText,
+		script.Shape{Keys: 1, Args: 3, OwnKeys: 1, OwnArgs: 3})
+	Unrecorded = script.NewWithMany("unrecorded", prunedText+unrecordedText,
+		script.Shape{Keys: 1, Args: 2, OwnKeys: 1, OwnArgs: 2})
 )
 
 // maxSpans is how many spans a node keeps of a job. One more displaces the one that ended first.

@@ -1,8 +1,10 @@
-package script
+package jobscript
 
 import (
 	"fmt"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // An Announcer is the replica that announces a job.
@@ -47,11 +49,11 @@ func (c ScheduleConflict) InForce() bool { return c.Until > 0 }
 // parseConflict parses the field conflict. It ignores a damaged field, which must not make the
 // job's ticks unreadable.
 func parseConflict(text string) ScheduleConflict {
-	until, rest, err := cutNumber(" " + text)
+	until, rest, err := script.CutNumber(" " + text)
 	if err != nil {
 		return ScheduleConflict{}
 	}
-	texts, err := cutTexts(rest)
+	texts, err := script.CutTexts(rest)
 	if err != nil || len(texts) != 4 {
 		return ScheduleConflict{}
 	}

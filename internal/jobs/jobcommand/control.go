@@ -1,15 +1,22 @@
-package command
+package jobcommand
 
 import (
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
+
+// ControlTTL is how long a node keeps the control records after the last poll or write.
+const ControlTTL = 30 * 24 * time.Hour
 
 // PollControls returns the command that reads the stamp of the control records.
 func (b *Builder) PollControls() *script.Command { return b.control("poll") }
 
 // GetControls returns the command that reads the given control records; no keys means all.
-func (b *Builder) GetControls(keys []script.ControlKey) *script.Command {
+func (b *Builder) GetControls(keys []jobscript.ControlKey) *script.Command {
 	c := b.control("get")
 	for _, key := range keys {
 		c.Own = append(c.Own, key.Field())
@@ -25,16 +32,16 @@ func (b *Builder) GetChanges(stamp int64) *script.Command {
 }
 
 // PutControls returns the command that writes control records.
-func (b *Builder) PutControls(records []script.Control) *script.Command {
+func (b *Builder) PutControls(records []jobscript.Control) *script.Command {
 	return withRecords(b.control("put"), records)
 }
 
 // CopyControls is like PutControls, for records that other nodes have taken.
-func (b *Builder) CopyControls(records []script.Control) *script.Command {
+func (b *Builder) CopyControls(records []jobscript.Control) *script.Command {
 	return withRecords(b.control("copy"), records)
 }
 
-func withRecords(c *script.Command, records []script.Control) *script.Command {
+func withRecords(c *script.Command, records []jobscript.Control) *script.Command {
 	for _, record := range records {
 		c.Own = append(c.Own, record.Field(), record.Value())
 	}
@@ -45,7 +52,7 @@ func withRecords(c *script.Command, records []script.Control) *script.Command {
 // announced, in ms.
 func (b *Builder) AddJobs(names []string, seen func(name string) int64) *script.Command {
 	c := b.control("list")
-	c.Own = append(c.Own, ceilMillis(keyspace.JobTTL))
+	c.Own = append(c.Own, command.CeilMillis(keyspace.JobTTL))
 	for _, name := range names {
 		c.Own = append(c.Own, name, seen(name))
 	}
@@ -53,6 +60,6 @@ func (b *Builder) AddJobs(names []string, seen func(name string) int64) *script.
 }
 
 func (b *Builder) control(mode string) *script.Command {
-	return newCommand(script.ControlRecords, b.controlKey.(string),
-		b.controlKey, b.Keys.Jobs(), mode, ceilMillis(ControlTTL), b.Keys.ControlChannel())
+	return command.New(jobscript.ControlRecords, b.controlKey.(string),
+		b.controlKey, b.Keys.Jobs(), mode, command.CeilMillis(ControlTTL), b.Keys.ControlChannel())
 }

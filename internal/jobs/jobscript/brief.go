@@ -1,4 +1,4 @@
-package script
+package jobscript
 
 import (
 	_ "embed"
@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 //go:embed brief.lua
@@ -29,7 +31,7 @@ func (j *Job) parseBrief(kindLines, tickLines string) error {
 	for text := range strings.SplitSeq(tickLines, "\n") {
 		line, err := parseBriefLine(text)
 		if err != nil || line.kind < 1 || line.kind > int64(len(kinds)) {
-			return badReply(text)
+			return script.BadReply(text)
 		}
 		step += line.stepChange
 		at += step
@@ -42,7 +44,7 @@ func parseBriefKinds(lines string) (kinds []briefKind, err error) {
 	for text := range strings.SplitSeq(lines, "\n") {
 		var fields [3]string
 		if !split(text, fields[:]) {
-			return nil, badReply(text)
+			return nil, script.BadReply(text)
 		}
 		kinds = append(kinds, briefKind{state: fields[0], outcome: fields[1], owner: fields[2]})
 	}
@@ -68,6 +70,6 @@ func (l briefLine) tick(at int64, kind briefKind) Tick {
 		At:     at,
 		Record: TickRecord{Fencing: fencing, State: kind.state, Owner: kind.owner},
 		Result: RunResult{Fencing: fencing, Attempt: 1, Outcome: kind.outcome, Owner: kind.owner,
-			Began: time.UnixMilli(at + l.began).UTC(), Took: toDuration(l.took, time.Millisecond)},
+			Began: time.UnixMilli(at + l.began).UTC(), Took: script.ToDuration(l.took, time.Millisecond)},
 	}
 }

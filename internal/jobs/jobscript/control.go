@@ -1,4 +1,4 @@
-package script
+package jobscript
 
 import (
 	"fmt"
@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // A ControlKind says what a control record asks for.
@@ -169,13 +171,13 @@ func (c Controls) Complete(earlier map[ControlKey]Control) Controls {
 // ParseControls parses the reply of control.lua. It omits records that are damaged or of an unknown
 // kind, so that one such record does not hide the others.
 func ParseControls(text string) (Controls, error) {
-	reply, texts, err := parseTexts(text)
+	reply, texts, err := script.ParseTexts(text)
 	if err != nil || len(texts) < 2 || len(texts)%2 != 0 {
-		return Controls{}, badReply(text)
+		return Controls{}, script.BadReply(text)
 	}
 	var numbers [2]int64
 	if !parseNumbers(texts, numbers[:]) {
-		return Controls{}, badReply(text)
+		return Controls{}, script.BadReply(text)
 	}
 	all := Controls{Time: reply.Time, Stamp: numbers[0], Refused: int(numbers[1])}
 	if len(texts) > 2 {

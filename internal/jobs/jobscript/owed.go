@@ -1,17 +1,20 @@
-package script
+package jobscript
 
 import (
 	_ "embed"
 	"encoding/json"
 	"slices"
 	"strings"
+
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 //go:embed owed.lua
 var owedText string
 
 // Owed stores an OwedReport or a GivenUp, without a lock.
-var Owed = newScriptWithMany("owed", owedText, shape{keys: 1, args: 2, ownKeys: 1, ownArgs: 2})
+var Owed = script.NewWithMany("owed", owedText,
+	script.Shape{Keys: 1, Args: 2, OwnKeys: 1, OwnArgs: 2}, script.MayWait)
 
 // exactlyOncePrefix starts the zones of a job with a checkpoint. A replica that announces the job
 // without a checkpoint removes it.

@@ -1,15 +1,11 @@
-package script
+package jobscript
 
 import (
 	"strconv"
 	"time"
-)
 
-// MaxReadReply is the maximum size of a reply from ticks.lua, jobs.lua or control.lua, in bytes.
-// The largest record that the library writes has about 520 ticks of about 650 bytes each. The
-// scripts return an error instead of a longer reply, which fails only that read and keeps the
-// connection open.
-const MaxReadReply = 384 << 10
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
+)
 
 // A ListedJob is an entry of a node's list of jobs.
 type ListedJob struct {
@@ -21,15 +17,15 @@ type ListedJob struct {
 // ParseJobPage parses the reply of jobs.lua. If more is true, the page is not empty and another one
 // may follow.
 func ParseJobPage(text string) (page []ListedJob, more bool, err error) {
-	_, texts, err := parseTexts(text)
+	_, texts, err := script.ParseTexts(text)
 	if err != nil || len(texts) == 1 {
-		return nil, false, badReply(text)
+		return nil, false, script.BadReply(text)
 	}
 	page = make([]ListedJob, 0, len(texts)/2)
 	for i := 0; i+1 < len(texts); i += 2 {
 		ms, err := strconv.ParseFloat(texts[i+1], 64)
 		if err != nil {
-			return nil, false, badReply(text)
+			return nil, false, script.BadReply(text)
 		}
 		page = append(page,
 			ListedJob{Name: texts[i], Seen: time.UnixMilli(int64(ms)).UTC(), Score: texts[i+1]})

@@ -1,13 +1,17 @@
-package script
+package jobscript
+
+import (
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
+)
 
 // MaxJobsPerRead is the maximum number of jobs in one call of ticks.lua.
 const MaxJobsPerRead = 60
 
 // TicksOf returns Ticks with the number of keys for the given number of jobs, from 1 to
 // MaxJobsPerRead. A node sees the same script for any number.
-func TicksOf(jobs int) *Script { return ticksByJobs[jobs-1] }
+func TicksOf(jobs int) *script.Script { return ticksByJobs[jobs-1] }
 
-var ticksByJobs = func() (all [MaxJobsPerRead]*Script) {
+var ticksByJobs = func() (all [MaxJobsPerRead]*script.Script) {
 	const keysPerJob = 3
 	all[0] = Ticks
 	for i := 1; i < len(all); i++ {
@@ -27,9 +31,9 @@ type JobReply struct {
 // ParseManyTicks parses the reply of ticks.lua to a call for the given number of jobs. It returns
 // the first of these jobs, and at least one. A damaged record fails only its own job.
 func ParseManyTicks(text string, asked int) (jobs []JobReply, err error) {
-	reply, texts, err := parseTexts(text)
+	reply, texts, err := script.ParseTexts(text)
 	if err != nil || len(texts)%3 != 0 {
-		return nil, badReply(text)
+		return nil, script.BadReply(text)
 	}
 	for len(texts) >= jobHeadTexts && len(jobs) < asked {
 		end := jobHeadTexts
@@ -43,5 +47,5 @@ func ParseManyTicks(text string, asked int) (jobs []JobReply, err error) {
 		}
 		texts = texts[end+3:]
 	}
-	return nil, badReply(text)
+	return nil, script.BadReply(text)
 }

@@ -1,9 +1,10 @@
-package script
+package jobscript
 
 import (
 	"strconv"
 	"strings"
-	"time"
+
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // A TickRecord is what a replica commits on a node to take or close a tick.
@@ -42,46 +43,46 @@ type ClaimInfo struct {
 }
 
 // ParseClaim parses the reply of claim.lua. If the letter is Early, only Time is set in the Reply.
-func ParseClaim(text string) (Reply, ClaimInfo, error) {
+func ParseClaim(text string) (script.Reply, ClaimInfo, error) {
 	first, second, found := strings.CutLast(text, "\n") // a holder's token may contain newlines too
 	if !found {
-		return Reply{}, ClaimInfo{}, badReply(text)
+		return script.Reply{}, ClaimInfo{}, script.BadReply(text)
 	}
-	var reply Reply
+	var reply script.Reply
 	var err error
-	if strings.HasPrefix(first, string(rune(Early))) {
-		reply, _, err = parseHead(first, "e", withTime)
+	if strings.HasPrefix(first, string(rune(script.Early))) {
+		reply, _, err = script.ParseHead(first, "e", script.WithTime)
 	} else {
-		reply, err = ParseAcquire(first)
+		reply, err = script.ParseAcquire(first)
 	}
 	if err != nil {
-		return Reply{}, ClaimInfo{}, badReply(text)
+		return script.Reply{}, ClaimInfo{}, script.BadReply(text)
 	}
-	low, rest, err := cutNumber(" " + second)
+	low, rest, err := script.CutNumber(" " + second)
 	if err != nil {
-		return Reply{}, ClaimInfo{}, badReply(text)
+		return script.Reply{}, ClaimInfo{}, script.BadReply(text)
 	}
 	info := ClaimInfo{PrunedUpTo: low}
 	if strings.HasPrefix(rest, ";") {
-		if info.GoneUpTo, rest, err = cutNumberAfter(';', rest); err != nil {
-			return Reply{}, ClaimInfo{}, badReply(text)
+		if info.GoneUpTo, rest, err = script.CutNumberAfter(';', rest); err != nil {
+			return script.Reply{}, ClaimInfo{}, script.BadReply(text)
 		}
 	}
 	if strings.HasPrefix(rest, "<") {
-		if info.PeriodLead, rest, err = cutNumberAfter('<', rest); err != nil {
-			return Reply{}, ClaimInfo{}, badReply(text)
+		if info.PeriodLead, rest, err = script.CutNumberAfter('<', rest); err != nil {
+			return script.Reply{}, ClaimInfo{}, script.BadReply(text)
 		}
 	}
 	if strings.HasPrefix(rest, ",") {
 		if info.Pause, rest, err = cutPause(rest); err != nil {
-			return Reply{}, ClaimInfo{}, badReply(text)
+			return script.Reply{}, ClaimInfo{}, script.BadReply(text)
 		}
 	}
 	if rest == "" {
 		return reply, info, nil
 	}
 	if info.Record, err = parseTickRecord(rest[1:]); err != nil || rest[0] != ' ' {
-		return Reply{}, ClaimInfo{}, badReply(text)
+		return script.Reply{}, ClaimInfo{}, script.BadReply(text)
 	}
 	return reply, info, nil
 }
@@ -90,7 +91,7 @@ func ParseClaim(text string) (Reply, ClaimInfo, error) {
 func cutPause(text string) (p Pause, rest string, err error) {
 	var numbers [3]int64
 	for i := range numbers {
-		if numbers[i], text, err = cutNumberAfter(',', text); err != nil {
+		if numbers[i], text, err = script.CutNumberAfter(',', text); err != nil {
 			return Pause{}, "", err
 		}
 	}
@@ -100,37 +101,19 @@ func cutPause(text string) (p Pause, rest string, err error) {
 func parseTickRecord(text string) (TickRecord, error) {
 	var fields [3]string
 	if !split(text, fields[:]) {
-		return TickRecord{}, badReply(text)
+		return TickRecord{}, script.BadReply(text)
 	}
 	fencing, err := strconv.ParseUint(fields[0], 10, 64)
 	if err != nil {
-		return TickRecord{}, badReply(text)
+		return TickRecord{}, script.BadReply(text)
 	}
 	return TickRecord{Fencing: fencing, State: fields[1], Owner: fields[2]}, nil
 }
 
 // ParseCommit parses the reply of commit.lua and of the scripts in record.go.
-func ParseCommit(text string) (Reply, error) {
-	if text == string(rune(Conflict)) || text == string(rune(Watch)) {
-		return Reply{Letter: text[0]}, nil
+func ParseCommit(text string) (script.Reply, error) {
+	if text == string(rune(script.Conflict)) || text == string(rune(script.Watch)) {
+		return script.Reply{Letter: text[0]}, nil
 	}
-	return parseShort(text, withoutTime)
-}
-
-// ParseConfirmLease parses the reply of confirm.lua. If the letter is Conflict, Left is the time
-// until this leader is far enough past the previous leader's last tick.
-func ParseConfirmLease(text string) (Reply, error) {
-	if !strings.HasPrefix(text, string(rune(Conflict))) {
-		return parseShort(text, withTime)
-	}
-	reply, rest, err := parseHead(text, "m", withTime)
-	if err != nil {
-		return Reply{}, err
-	}
-	missing, rest, err := cutNumber(rest)
-	if err != nil || rest != "" {
-		return Reply{}, badReply(text)
-	}
-	reply.Left = toDuration(missing, time.Millisecond)
-	return reply, nil
+	return script.ParseShort(text, script.WithoutTime)
 }

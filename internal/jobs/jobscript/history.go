@@ -1,4 +1,4 @@
-package script
+package jobscript
 
 import (
 	"fmt"
@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // split splits text at spaces into fields. The last field gets the remainder, and split reports
@@ -104,9 +106,9 @@ const jobHeadTexts = 6
 
 // ParseTicks parses the reply of ticks.lua for one job.
 func ParseTicks(text string) (Job, error) {
-	reply, texts, err := parseTexts(text)
+	reply, texts, err := script.ParseTexts(text)
 	if err != nil || len(texts) < jobHeadTexts || len(texts)%3 != 0 {
-		return Job{}, badReply(text)
+		return Job{}, script.BadReply(text)
 	}
 	return parseJob(reply.Time, texts)
 }
@@ -118,11 +120,11 @@ func parseJob(now time.Duration, texts []string) (job Job, err error) {
 	for i, number := range []string{texts[0], texts[3], texts[4], texts[5]} {
 		if number != "" {
 			if numbers[i], err = strconv.ParseInt(number, 10, 64); err != nil {
-				return Job{}, badReply(number)
+				return Job{}, script.BadReply(number)
 			}
 		}
 	}
-	job.Since = toDuration(numbers[0], time.Microsecond)
+	job.Since = script.ToDuration(numbers[0], time.Microsecond)
 	job.PrunedUpTo = numbers[1]
 	job.Started = numbers[2]
 	job.LockToken = uint64(numbers[3])
@@ -159,7 +161,7 @@ func (j *Job) parseGroup(label, first, second string) error {
 		j.Drop = parseControl(ControlKey{Kind: ControlDrop}, first)
 	case "retry": // of the preceding tick
 		if len(j.Ticks) == 0 {
-			return badReply(label)
+			return script.BadReply(label)
 		}
 		j.Ticks[len(j.Ticks)-1].Retry = new(parseRetry(first))
 	case "pruned":
@@ -170,7 +172,7 @@ func (j *Job) parseGroup(label, first, second string) error {
 	case "past":
 		kept, _ := strconv.ParseInt(second, 10, 64)
 		j.Former = parseFormer(first)
-		j.KeptSince = toDuration(kept, time.Microsecond)
+		j.KeptSince = script.ToDuration(kept, time.Microsecond)
 	case "zones":
 		j.parseZones(first)
 	case "brief":
@@ -194,15 +196,15 @@ func (j *Job) parseSchedule(text string) error {
 	for i := range numbers {
 		var err error
 		if len(fields) < 4 {
-			return badReply(text)
+			return script.BadReply(text)
 		}
 		if numbers[i], err = strconv.ParseInt(fields[i], 10, 64); err != nil {
-			return badReply(text)
+			return script.BadReply(text)
 		}
 	}
 	j.ScheduleSince = numbers[0]
-	j.Schedule = StoredSchedule{Keep: int(numbers[1]), Grace: toDuration(numbers[2], time.Millisecond),
-		Description: fields[3]}
+	j.Schedule = StoredSchedule{Keep: int(numbers[1]),
+		Grace: script.ToDuration(numbers[2], time.Millisecond), Description: fields[3]}
 	return nil
 }
 
@@ -234,7 +236,7 @@ func parseWaiting(text, prefix string) (ticks []int64) {
 
 func parseTick(at, record, result string) (t Tick, err error) {
 	if t.At, err = strconv.ParseInt(at, 10, 64); err != nil {
-		return Tick{}, badReply(at)
+		return Tick{}, script.BadReply(at)
 	}
 	if record != "" {
 		if t.Record, err = parseTickRecord(record); err != nil {
@@ -245,34 +247,4 @@ func parseTick(at, record, result string) (t Tick, err error) {
 		t.Result, err = parseRunResult(result)
 	}
 	return t, err
-}
-
-// parseTexts parses a reply whose head is followed by length-prefixed strings.
-func parseTexts(text string) (reply Reply, texts []string, err error) {
-	reply, rest, err := parseHead(text, "+", withTime)
-	if err == nil {
-		texts, err = cutTexts(rest)
-	}
-	if err != nil {
-		return Reply{}, nil, badReply(text)
-	}
-	return reply, texts, nil
-}
-
-// cutTexts splits strings that are each preceded by a space, their length and another space.
-func cutTexts(rest string) (texts []string, err error) {
-	const typicalLength = 48 // bytes
-	texts = slices.Grow(texts, len(rest)/typicalLength)
-	for rest != "" {
-		var length int64
-		if length, rest, err = cutNumber(rest); err != nil {
-			return nil, err
-		}
-		if int64(len(rest)) <= length || rest[0] != ' ' {
-			return nil, badReply(rest)
-		}
-		texts = append(texts, rest[1:1+length])
-		rest = rest[1+length:]
-	}
-	return texts, nil
 }

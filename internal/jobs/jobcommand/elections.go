@@ -1,9 +1,11 @@
-package command
+package jobcommand
 
 import (
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
@@ -14,11 +16,11 @@ const electionListTTL = 24 * time.Hour
 // AnnounceElection returns the command that adds an election to the list of elections.
 func (b *Builder) AnnounceElection(name string) *script.Command {
 	key := b.Keys.Lock(keyspace.Elections)
-	return newCommand(script.Elections, key, key, name, ceilMillis(electionListTTL))
+	return command.New(jobscript.Elections, key, key, name, command.CeilMillis(electionListTTL))
 }
 
 // ListElections is like ListJobs, for the list of elections.
-func (b *Builder) ListElections(after script.ListedJob) *script.Command {
+func (b *Builder) ListElections(after jobscript.ListedJob) *script.Command {
 	key := b.Keys.Lock(keyspace.Elections)
-	return newCommand(script.Jobs, key, key, after.Score, after.Name)
+	return command.New(jobscript.Jobs, key, key, after.Score, after.Name)
 }

@@ -1,10 +1,12 @@
-package script
+package jobscript
 
 import (
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
 // A RunResult is the stored result of one run of a tick.
@@ -39,15 +41,15 @@ func parseRunResult(text string) (c RunResult, err error) {
 	head, message, _ := strings.Cut(text, "\n")
 	var fields [6]string
 	if !split(head, fields[:]) {
-		return RunResult{}, badReply(text)
+		return RunResult{}, script.BadReply(text)
 	}
 	var numbers [4]int64
 	for i, at := range []int{0, 1, 3, 4} {
 		if numbers[i], err = strconv.ParseInt(fields[at], 10, 64); err != nil {
-			return RunResult{}, badReply(text)
+			return RunResult{}, script.BadReply(text)
 		}
 	}
 	return RunResult{Fencing: uint64(numbers[0]), Attempt: int(numbers[1]), Outcome: fields[2],
-		Began: time.UnixMilli(numbers[2]).UTC(), Took: toDuration(numbers[3], time.Millisecond),
+		Began: time.UnixMilli(numbers[2]).UTC(), Took: script.ToDuration(numbers[3], time.Millisecond),
 		Owner: fields[5], Err: message}, nil
 }

@@ -1,9 +1,11 @@
-package command
+package jobcommand
 
 import (
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 )
 
@@ -11,7 +13,7 @@ import (
 // replicas. An empty summary removes the replica.
 func (b *Builder) Roster(id, summary string, lifetime time.Duration) *script.Command {
 	key := b.Keys.Lock(keyspace.Roster)
-	return newCommand(script.Roster, key, key, id, summary, ceilMillis(lifetime))
+	return command.New(jobscript.Roster, key, key, id, summary, command.CeilMillis(lifetime))
 }
 
 // A TickID names a tick by its job and its scheduled time in ms.
@@ -20,7 +22,8 @@ type TickID struct {
 	At  int64
 }
 
-// Peek returns the command that reads up to script.MaxPeeks ticks, and with locks their run locks.
+// Peek returns the command that reads up to jobscript.MaxPeeks ticks, and with locks their run
+// locks.
 func (b *Builder) Peek(ticks []TickID, locks bool) *script.Command {
 	args, mode := make([]any, 0, 3*len(ticks)+1), ""
 	for _, t := range ticks {
@@ -33,5 +36,5 @@ func (b *Builder) Peek(ticks []TickID, locks bool) *script.Command {
 	for _, t := range ticks {
 		args = append(args, t.At)
 	}
-	return newCommand(script.PeekOf(len(ticks)), b.Keys.Lock(keyspace.Roster), args...)
+	return command.New(jobscript.PeekOf(len(ticks)), b.Keys.Lock(keyspace.Roster), args...)
 }
