@@ -13,6 +13,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
+	"github.com/quorumlock/quorumlock/redlock/internal/nodelog"
 )
 
 // resumeSpread spreads the calls that wait for the same quarantine. Several deliveries of one
@@ -39,8 +40,8 @@ func (c *Client) awaitSwap(
 		if left == 0 || patience <= 0 {
 			return swap
 		}
-		c.logQuarantineWait(name, left, o.reserved)
-		pause := min(left+rand.N(resumeSpread), patience, o.ttl/3, maxVoteCheckDelay)
+		c.nodeLog.QuarantineWait(name, left, o.reserved)
+		pause := min(left+rand.N(resumeSpread), patience, o.ttl/3, nodelog.MaxCheckDelay)
 		if !clock.SleepUnless(ctx, pause, c.closing) {
 			swap.Err = cmp.Or(ctx.Err(), member.ErrStopped)
 			return swap
@@ -67,5 +68,5 @@ func (c *Client) untilSwapCounts(swap quorum.Extension) time.Duration {
 		return 0
 	}
 	slices.Sort(waits)
-	return max(waits[missing-1], minVoteCheckDelay)
+	return max(waits[missing-1], nodelog.MinCheckDelay)
 }

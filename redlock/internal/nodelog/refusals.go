@@ -1,4 +1,4 @@
-package redlock
+package nodelog
 
 import (
 	"slices"
@@ -59,32 +59,32 @@ func (r *refusalLog) clear() bool {
 	return had
 }
 
-// logRefusal logs each new cause for which a node refuses requests. A nil err says that the node
+// Refusal logs each new cause for which a node refuses requests. A nil err says that the node
 // has accepted a request, so that it may have recovered.
-func (c *Client) logRefusal(node int, err error) {
+func (l *Log) Refusal(node int, err error) {
 	if err == nil {
-		c.logEndOfRefusal(node)
+		l.logEndOfRefusal(node)
 		return
 	}
 	d := diagnosis.Of(err)
-	isNew := c.refusals[node].add(d)
+	isNew := l.refusals[node].add(d)
 	if isNew {
-		c.log.Warn("redlock: node not usable: it refuses requests", "node", c.nodes.Name(node),
+		l.log.Warn("redlock: node not usable: it refuses requests", "node", l.nodes.Name(node),
 			"error", diagnosis.Describe(err), "advice", d.Remedy)
 	}
-	if c.refusals[node].has(d) { // the first report can precede the change of the node's state
-		c.logVotes(1<<node, 1<<node)
+	if l.refusals[node].has(d) { // the first report can precede the change of the node's state
+		l.logVotes(1<<node, 1<<node)
 	}
 }
 
 // logEndOfRefusal logs the recovery of a node that has refused requests, if it works again.
-func (c *Client) logEndOfRefusal(node int) {
-	if err := c.nodes.CachedReport(node).Err; err != nil && diagnosis.Of(err) != diagnosis.Waiting {
+func (l *Log) logEndOfRefusal(node int) {
+	if err := l.nodes.CachedReport(node).Err; err != nil && diagnosis.Of(err) != diagnosis.Waiting {
 		return
 	}
-	hadRefused := c.refusals[node].clear()
+	hadRefused := l.refusals[node].clear()
 	if hadRefused {
-		c.log.Info("redlock: node recovered", "node", c.nodes.Name(node))
-		c.logVotes(1<<node, 0)
+		l.log.Info("redlock: node recovered", "node", l.nodes.Name(node))
+		l.logVotes(1<<node, 0)
 	}
 }

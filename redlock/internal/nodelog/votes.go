@@ -1,4 +1,4 @@
-package redlock
+package nodelog
 
 import (
 	"errors"
@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// The engine does not report when an operator admits or repairs a node. While a message is
-	// outstanding, a voteLog therefore reads the engine's state at least this often.
-	maxVoteCheckDelay = time.Second
-	// minVoteCheckDelay prevents a busy loop if a node's clock is slightly slow.
-	minVoteCheckDelay = 10 * time.Millisecond
+	// MaxCheckDelay is the longest time between two reads of the engine's state while a message is
+	// outstanding. The engine does not report when an operator admits or repairs a node.
+	MaxCheckDelay = time.Second
+	// MinCheckDelay prevents a busy loop if a node's clock is slightly slow.
+	MinCheckDelay = 10 * time.Millisecond
 	// maxSilentChecks is how many timed checks must find nodes still timing out before that counts
 	// as a lost quorum. In a burst a process can be too busy to read the answers of healthy nodes.
 	// Counting checks, and not time, lets the probes run in between.
@@ -29,8 +29,8 @@ const (
 	maxCalmQuarantine = keyspace.MaxDefaultGrace
 )
 
-// A voteLog holds what a Client needs to log the end of a quarantine, and the loss and return of
-// the quorum. The Client reads only the engine's cached state for this, and sends no requests. The
+// A voteLog holds what a Log needs to log the end of a quarantine, and the loss and return of
+// the quorum. The Log reads only the engine's cached state for this, and sends no requests. The
 // end of a quarantine also starts the repair of the held locks.
 type voteLog struct {
 	mu          sync.Mutex  // guards the fields below
@@ -88,49 +88,50 @@ type voteChange struct {
 
 // logVotes logs what has changed since its last call. reported holds the nodes that the engine has
 // just reported, and failed those of them that have failed or restarted.
-func (c *Client) logVotes(reported, failed vote.Set) {
-	change := c.checkVotes(reported, failed)
+func (l *Log) logVotes(reported, failed vote.Set) {
+	change := l.checkVotes(reported, failed)
 	if change.ended != 0 {
-		go c.renewLocksMissingFrom(change.ended) // it only schedules, so it ends at once
+		go l.cfg.OnVoting(change.ended)
 	}
-	c.logNewNodes(change.voting, reported == 0)
-	for node := range c.nodes.Len() {
+	l.logNewNodes(change.voting, reported == 0)
+	for node := range l.nodes.Len() {
 		if change.ended.Has(node) {
-			c.log.Info("redlock: quarantine ended; "+c.wording("Redis is ready", "node is voting"),
-				"node", c.nodes.Name(node))
+			l.log.Info("redlock: quarantine ended; "+l.wording("Redis is ready", "node is voting"),
+				"node", l.nodes.Name(node))
 		}
 	}
-	nodes, after := c.nodes.Len(), change.outage.Round(time.Millisecond)
+	nodes, after := l.nodes.Len(), change.outage.Round(time.Millisecond)
 	switch {
 	case change.lost && nodes == 1:
-		c.log.Warn("redlock: quorum lost; this client gets no locks or ticks until it can use Redis",
-			"node", c.nodes.Name(0), "advice", change.advice(c.nodes.Quorum()))
+		l.log.Warn("redlock: quorum lost; this client gets no locks or ticks until it can use Redis",
+			"node", l.nodes.Name(0), "advice", change.advice(l.nodes.Quorum()))
 	case change.lost:
-		c.log.Warn("redlock: quorum lost; this client gets no locks or ticks until more nodes vote",
-			"not_voting", change.notVoting, "nodes", nodes, "needed", c.nodes.Quorum(),
-			"advice", change.advice(c.nodes.Quorum()))
+		l.log.Warn("redlock: quorum lost; this client gets no locks or ticks until more nodes vote",
+			"not_voting", change.notVoting, "nodes", nodes, "needed", l.nodes.Quorum(),
+			"advice", change.advice(l.nodes.Quorum()))
 	case change.restored && nodes == 1:
-		c.log.Info("redlock: quorum restored; Redis is available", "after", after)
+		l.log.Info("redlock: quorum restored; Redis is available", "after", after)
 	case change.restored:
-		c.log.Info("redlock: quorum restored", "voting", change.voting, "nodes", nodes, "after", after)
+		l.log.Info("redlock: quorum restored", "voting", change.voting,
+			"nodes", nodes, "after", after)
 	}
 }
 
-// checkVotes updates c.votes from the engine's state, and schedules the next check if needed.
-func (c *Client) checkVotes(reported, failed vote.Set) (change voteChange) {
-	v := &c.votes
+// checkVotes updates l.votes from the engine's state, and schedules the next check if needed.
+func (l *Log) checkVotes(reported, failed vote.Set) (change voteChange) {
+	v := &l.votes
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	select {
-	case <-c.closing:
+	case <-l.cfg.Closing:
 		return change
 	default:
 	}
-	v.known |= reported | c.nodes.Joining()
+	v.known |= reported | l.nodes.Joining()
 	v.failed |= failed
 	timed := reported == 0
-	change = v.trackOutage(c.nodes, v.countVotes(c.nodes), timed)
-	v.schedule(weak.Make(c), v.nextCheck(c.nodes, change.nextEnd))
+	change = v.trackOutage(l.nodes, v.countVotes(l.nodes), timed)
+	v.schedule(weak.Make(l), v.nextCheck(l.nodes, change.nextEnd))
 	return change
 }
 
@@ -154,7 +155,7 @@ func (v *voteLog) countVotes(nodes *member.Group) (count voteCount) {
 		}
 		if wait, ok := errors.AsType[*guard.WaitError](err); ok {
 			v.quarantined |= bit
-			if left := max(wait.Left, minVoteCheckDelay); count.nextEnd == 0 || left < count.nextEnd {
+			if left := max(wait.Left, MinCheckDelay); count.nextEnd == 0 || left < count.nextEnd {
 				count.nextEnd = left
 			}
 		}
@@ -188,16 +189,16 @@ func (v *voteLog) nextCheck(nodes *member.Group, nextEnd time.Duration) time.Dur
 	unlogged := (inOutage && !v.logged) || len(v.newNodes) > 0
 	// In-memory nodes are not polled, because that would keep a test's virtual time running.
 	awaitsEnd := (inOutage || v.quarantined != 0) && nodes.HasConnections()
-	endsSoon := nextEnd != 0 && nextEnd <= maxVoteCheckDelay
+	endsSoon := nextEnd != 0 && nextEnd <= MaxCheckDelay
 	if (unlogged || awaitsEnd) && !endsSoon {
-		return maxVoteCheckDelay
+		return MaxCheckDelay
 	}
 	return nextEnd
 }
 
 // schedule sets the time until the next check, or cancels the check if delay is 0. The pointer is
-// weak so that a Client that was never closed can be garbage collected. v.mu must be held.
-func (v *voteLog) schedule(client weak.Pointer[Client], delay time.Duration) {
+// weak so that a client that was never closed can be garbage collected. v.mu must be held.
+func (v *voteLog) schedule(log weak.Pointer[Log], delay time.Duration) {
 	if v.timer != nil {
 		v.timer.Stop()
 	}
@@ -205,27 +206,15 @@ func (v *voteLog) schedule(client weak.Pointer[Client], delay time.Duration) {
 		return
 	}
 	v.timer = time.AfterFunc(delay, func() {
-		if c := client.Value(); c != nil {
-			c.logVotesUnlessClosed()
+		if l := log.Value(); l != nil {
+			l.cfg.UnlessClosed(func() { l.logVotes(0, 0) })
 		}
 	})
 }
 
-// logVotesUnlessClosed counts as a call in flight, so that Close waits for its messages.
-func (c *Client) logVotesUnlessClosed() {
-	c.mu.Lock()
-	if c.closed {
-		c.mu.Unlock()
-		return
-	}
-	c.calls.Add(1)
-	c.mu.Unlock()
-	defer c.calls.Done()
-	c.logVotes(0, 0)
-}
-
-// stop cancels the next check. Call it after Client.closing is closed.
-func (v *voteLog) stop() {
+// Stop cancels the next check. Call it after Config.Closing is closed.
+func (l *Log) Stop() {
+	v := &l.votes
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.timer != nil {

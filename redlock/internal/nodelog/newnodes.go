@@ -1,4 +1,4 @@
-package redlock
+package nodelog
 
 import (
 	"slices"
@@ -23,38 +23,39 @@ func (v *voteLog) addNew(n newNode, left time.Duration) {
 	}
 }
 
-// isStarting reports whether new nodes are in a short first quarantine, and no node is failing or
+// IsStarting reports whether new nodes are in a short first quarantine, and no node is failing or
 // has restarted. It allows for the report of a call that has failed at the very end of that time.
-func (v *voteLog) isStarting(now time.Time) bool {
+func (l *Log) IsStarting() bool {
+	v, now := &l.votes, l.cfg.Clock.Now().Time()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.failed == 0 && now.Before(v.startsBy.Add(maxVoteCheckDelay))
+	return v.failed == 0 && now.Before(v.startsBy.Add(MaxCheckDelay))
 }
 
 // logNewNodes logs the new nodes once all nodes are known, or at a timed check. If the quorum waits
 // for them, as at a first start, they share one line with the end of that wait.
-func (c *Client) logNewNodes(voting int, timed bool) {
-	v := &c.votes
+func (l *Log) logNewNodes(voting int, timed bool) {
+	v := &l.votes
 	v.mu.Lock()
 	var nodes []newNode
-	if timed || v.known.Len() == c.nodes.Len() {
+	if timed || v.known.Len() == l.nodes.Len() {
 		nodes = v.newNodes
 		v.newNodes = nil
 	}
 	v.mu.Unlock()
 	var names []string
 	for _, n := range nodes {
-		names = append(names, c.nodes.Name(n.index))
+		names = append(names, l.nodes.Name(n.index))
 	}
-	if missing := c.nodes.Quorum() - voting; 0 < missing && missing <= len(nodes) {
+	if missing := l.nodes.Quorum() - voting; 0 < missing && missing <= len(nodes) {
 		slices.Sort(names)
 		slices.SortFunc(nodes, func(a, b newNode) int { return a.votesAt.Compare(b.votesAt) })
-		c.log.Info("redlock: node is in quarantine; locks and jobs begin when it ends",
+		l.log.Info("redlock: node is in quarantine; locks and jobs begin when it ends",
 			append([]any{"node", strings.Join(names, ",")}, nodes[missing-1].attrs...)...)
 		return
 	}
 	for i, n := range nodes {
-		c.log.Info("redlock: node is in quarantine; not voting until it ends",
+		l.log.Info("redlock: node is in quarantine; not voting until it ends",
 			append([]any{"node", names[i]}, n.attrs...)...)
 	}
 }
