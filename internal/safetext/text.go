@@ -87,27 +87,6 @@ func Error(err error) error {
 	return &escapedError{err}
 }
 
-// maxError is how many bytes of an error ShortError keeps.
-const maxError = 2 << 10
-
-// ShortError is like Error, for errors from user code, which can have any length. It shortens a
-// long text and appends the original length.
-func ShortError(err error) error {
-	if err == nil || len(err.Error()) <= maxError {
-		return Error(err)
-	}
-	return &shortError{err}
-}
-
-type shortError struct{ error }
-
-func (e *shortError) Error() string {
-	text := e.error.Error()
-	return fmt.Sprintf("%s (%d bytes)", Text(Shorten(text, maxError)), len(text))
-}
-
-func (e *shortError) Unwrap() error { return e.error }
-
 type escapedError struct{ error }
 
 func (e *escapedError) Error() string { return Text(e.error.Error()) }

@@ -69,11 +69,3 @@ func TestShortenCutsTheMiddle(t *testing.T) {
 		}
 	}
 }
-
-func TestShortErrorKeepsTheCause(t *testing.T) {
-	t.Parallel()
-	got := safetext.ShortError(errors.New(strings.Repeat("x", 10_000) + ": denied")).Error()
-	if len(got) > 3000 || !strings.HasSuffix(got, ": denied (10008 bytes)") {
-		t.Errorf("got %q, want a short text with the cause and the length", got)
-	}
-}

@@ -17,7 +17,6 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
-	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/internal/sealed/wiring"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
@@ -204,7 +203,7 @@ func (s *stage) command(args ...string) {
 	status := runWith(s.Context(), connect, append(flags, args...), &out, &out)
 	line := "quorumlock"
 	for _, arg := range args {
-		line += " " + safetext.ShellWord(arg)
+		line += " " + shellQuote(arg)
 	}
 	s.section(fmt.Sprintf("%s: exit status %d", line, status), out.String())
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/schedule/internal/errtext"
 	"github.com/quorumlock/quorumlock/schedule/internal/operator/timeline"
 	"github.com/quorumlock/quorumlock/schedule/status/internal/command"
 )
@@ -177,7 +178,7 @@ func (p *page) skipError(err error) error {
 // An onlyHostsError shows only the scheme and host of the URLs in an error.
 type onlyHostsError struct{ err error }
 
-func (e onlyHostsError) Error() string { return safetext.OnlyHosts(e.err.Error()) }
+func (e onlyHostsError) Error() string { return errtext.OnlyHosts(e.err.Error()) }
 func (e onlyHostsError) Unwrap() error { return e.err }
 
 // exactlyOnceEffects replaces the effects on a confirmation page for a job with WithExactlyOnce.

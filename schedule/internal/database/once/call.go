@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/schedule/internal/errtext"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
 
@@ -67,7 +67,7 @@ func (j *Job) Call(ctx context.Context, r Run) error {
 		return fmt.Errorf("%s%w", ledger.NotRepeated, err)
 	case called: // the answer to COMMIT was lost, or the job has committed by itself
 		j.warn("schedule: tick has committed in spite of an error, and is not repeated",
-			"at", r.At, "error", safetext.ShortError(err))
+			"at", r.At, "error", errtext.Short(err))
 	}
 	return nil
 }

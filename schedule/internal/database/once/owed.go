@@ -7,6 +7,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/schedule/internal/errtext"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
 
@@ -43,7 +44,7 @@ func (n *count) extend(p plan, now time.Time, limit int) {
 }
 
 func (j *Job) noteProblem(at time.Time, cause, text string) {
-	text = safetext.Shorten(safetext.OnlyHosts(text), 2*claim.MaxErrorLen)
+	text = safetext.Shorten(errtext.OnlyHosts(text), 2*claim.MaxErrorLen)
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.problem = problem{at, cause, text}
@@ -75,7 +76,7 @@ func (j *Job) Owed() Owed {
 	}
 	if err := j.driver.loads.failure.Load(); err != nil {
 		owed.Cause = ledger.OwedByDatabase
-		owed.Error = "cannot load the checkpoint: " + safetext.OnlyHosts((*err).Error())
+		owed.Error = "cannot load the checkpoint: " + errtext.OnlyHosts((*err).Error())
 	} else if j.problem.at.Equal(oldest) {
 		owed.Cause = j.problem.cause
 		owed.Error = j.problem.text

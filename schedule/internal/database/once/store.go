@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/schedule/internal/errtext"
 )
 
 // storeTimeout limits each call of the Store. If the call is a transaction that runs a job, the
@@ -99,12 +99,12 @@ func callStore(ctx context.Context, f func(context.Context) error) error {
 		err := errors.New("the CheckpointStore called runtime.Goexit")
 		defer func() {
 			if v := recover(); v != nil {
-				err = safetext.ShortError(fmt.Errorf("the CheckpointStore panicked: %v", v))
+				err = errtext.Short(fmt.Errorf("the CheckpointStore panicked: %v", v))
 			}
 			done <- err
 		}()
 		if err = f(ctx); err != nil {
-			err = safetext.ShortError(err)
+			err = errtext.Short(err)
 		}
 	}()
 	select {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/schedule/internal/errtext"
 )
 
 const (
@@ -282,14 +282,14 @@ func (f *Follower[R]) call(
 		defer func() {
 			if v := recover(); v != nil {
 				err = fmt.Errorf("the source panicked: %v", v)
-				err = panicError{safetext.ShortError(err), debug.Stack()}
+				err = panicError{errtext.Short(err), debug.Stack()}
 			}
 			done <- err
 		}()
 		rows, err = f.config.Read(ctx, names...)
 		if err != nil { // Errorf also survives a nil pointer whose Error method panics
 			_ = errors.Is(err, context.Canceled) // other methods must panic here, not later
-			err = safetext.ShortError(fmt.Errorf("the source failed: %w", err))
+			err = errtext.Short(fmt.Errorf("the source failed: %w", err))
 		}
 	}()
 	select {

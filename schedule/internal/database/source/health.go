@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/errtext"
 )
 
 const (
@@ -122,7 +123,7 @@ func (h *health) rowChanged(name string, added int, tags []string, err error) {
 		return
 	}
 	text := asReason.Replace(err.Error())
-	reason := safetext.ShortError(errors.New(safetext.OnlyHosts(text))).Error()
+	reason := errtext.Short(errors.New(errtext.OnlyHosts(text))).Error()
 	h.invalid[name] = InvalidRow{Name: shortName(name), Reason: reason, Tags: tags}
 	h.listed = nil
 	if reason == last.Reason {
@@ -131,7 +132,7 @@ func (h *health) rowChanged(name string, added int, tags []string, err error) {
 	h.newlyInvalid++
 	if h.newlyInvalid <= maxLoggedRows {
 		h.log.Warn("schedule: a row of the source is invalid and does not run; fix or delete it",
-			"job", safetext.Text(shortName(name)), "error", safetext.ShortError(errors.New(text)).Error())
+			"job", safetext.Text(shortName(name)), "error", errtext.Short(errors.New(text)).Error())
 	}
 }
 
@@ -154,7 +155,7 @@ func (h *health) status() Status {
 	status := Status{LoadedAt: h.loadedAt, Rows: h.rows, InvalidCount: len(h.invalid),
 		Invalid: h.listed}
 	if err := h.failure(); err != nil {
-		status.Error = safetext.OnlyHosts(err.Error())
+		status.Error = errtext.OnlyHosts(err.Error())
 		status.FailingSince = h.failingSince
 	}
 	return status

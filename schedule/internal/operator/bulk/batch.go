@@ -14,6 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/errtext"
 )
 
 // MaxBatches is how many batches a replica remembers.
@@ -61,7 +62,7 @@ func (b *Batch) run(client *redlock.Client, log *slog.Logger) {
 		} else if r.NeedsAttention() {
 			log.Warn("status: the rerun of an incident left a tick undone; check whether its work is"+
 				" still needed", "job", safetext.Text(r.Job), "at", r.At, "outcome", string(r.Outcome),
-				"error", safetext.ShortError(r.Reason))
+				"error", errtext.Short(r.Reason))
 		}
 	})
 	log.Info("status: the rerun of an incident has ended", "ticks", len(b.Ticks),

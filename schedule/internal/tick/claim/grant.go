@@ -13,6 +13,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/errtext"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/slots"
 )
@@ -56,7 +57,7 @@ const MaxErrorLen = 200
 // storedError returns what the nodes store of a run's error, and so what the page shows without a
 // login. The replica's log has the URLs in full.
 func storedError(err error) string {
-	return safetext.Shorten(safetext.OnlyHosts(err.Error()), MaxErrorLen)
+	return safetext.Shorten(errtext.OnlyHosts(err.Error()), MaxErrorLen)
 }
 
 // RecordResult sends the run result to the nodes. It does not block. Call it before releasing the

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/schedule/internal/errtext"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
 
@@ -221,7 +222,7 @@ func (r *Report) causeText() string {
 	switch {
 	case r.Interruption != nil:
 		return fmt.Sprintf("%v (for example by a deploy or an outage; the history shows it as failed)",
-			safetext.ShortError(r.Interruption))
+			errtext.Short(r.Interruption))
 	case r.dataLoss:
 		return claim.DataLossDetail + ", so it is unknown whether the tick ran"
 	case r.Kind == ErrTickLost:

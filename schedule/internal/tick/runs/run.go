@@ -10,6 +10,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/errtext"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/control"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
@@ -77,7 +78,7 @@ func (r *Run) End() {
 // resultText describes the result for the log.
 func (r *Run) resultText() string {
 	if r.Err != nil {
-		return "failed: " + safetext.ShortError(r.Err).Error()
+		return "failed: " + errtext.Short(r.Err).Error()
 	}
 	if r.unknown {
 		return "ended"
@@ -146,7 +147,7 @@ func (r *Run) logEnd() {
 		if r.FailureAttrs != nil {
 			attrs = append(attrs, r.FailureAttrs(r.Tick.At, r.Tick.Attempt)...)
 		}
-		attrs = append(attrs, "error", safetext.ShortError(r.Err))
+		attrs = append(attrs, "error", errtext.Short(r.Err))
 		if r.stack != nil {
 			attrs = append(attrs, "stack", string(r.stack))
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/errtext"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
 
@@ -141,7 +142,7 @@ func (l *Log) Request(req jobscript.Control, err error) {
 		"kind", string(req.Kind), "by", safetext.Text(req.By)}
 	if err != nil {
 		l.logger.Debug("schedule: request not served by this replica",
-			append(attrs, "reason", safetext.ShortError(err))...)
+			append(attrs, "reason", errtext.Short(err))...)
 		return
 	}
 	l.logger.Info("schedule: starting a run that an operator requested", attrs...)
