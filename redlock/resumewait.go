@@ -13,12 +13,15 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
-	"github.com/quorumlock/quorumlock/redlock/internal/nodelog"
 )
 
 // resumeSpread spreads the calls that wait for the same quarantine. Several deliveries of one
 // handle would otherwise split the nodes between them, and all fail.
 const resumeSpread = 200 * time.Millisecond
+
+// The limits of a pause between two swaps. A node's clock can be slightly slow, and an operator can
+// end a quarantine early.
+const minResumePause, maxResumePause = 10 * time.Millisecond, time.Second
 
 // awaitSwap swaps the handle's owner token, and repeats that while only a quarantine prevents it.
 // Each try extends the keys.
@@ -41,7 +44,7 @@ func (c *Client) awaitSwap(
 			return swap
 		}
 		c.nodeLog.QuarantineWait(name, left, o.reserved)
-		pause := min(left+rand.N(resumeSpread), patience, o.ttl/3, nodelog.MaxCheckDelay)
+		pause := min(left+rand.N(resumeSpread), patience, o.ttl/3, maxResumePause)
 		if !clock.SleepUnless(ctx, pause, c.closing) {
 			swap.Err = cmp.Or(ctx.Err(), member.ErrStopped)
 			return swap
@@ -68,5 +71,5 @@ func (c *Client) untilSwapCounts(swap quorum.Extension) time.Duration {
 		return 0
 	}
 	slices.Sort(waits)
-	return max(waits[missing-1], nodelog.MinCheckDelay)
+	return max(waits[missing-1], minResumePause)
 }

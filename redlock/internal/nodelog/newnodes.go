@@ -29,7 +29,7 @@ func (l *Log) IsStarting() bool {
 	v, now := &l.votes, l.cfg.Clock.Now().Time()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.failed == 0 && now.Before(v.startsBy.Add(MaxCheckDelay))
+	return v.failed == 0 && now.Before(v.startsBy.Add(maxCheckDelay))
 }
 
 // logNewNodes logs the new nodes once all nodes are known, or at a timed check. If the quorum waits

@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// MaxCheckDelay is the longest time between two reads of the engine's state while a message is
+	// maxCheckDelay is the longest time between two reads of the engine's state while a message is
 	// outstanding. The engine does not report when an operator admits or repairs a node.
-	MaxCheckDelay = time.Second
-	// MinCheckDelay prevents a busy loop if a node's clock is slightly slow.
-	MinCheckDelay = 10 * time.Millisecond
+	maxCheckDelay = time.Second
+	// minCheckDelay prevents a busy loop if a node's clock is slightly slow.
+	minCheckDelay = 10 * time.Millisecond
 	// maxSilentChecks is how many timed checks must find nodes still timing out before that counts
 	// as a lost quorum. In a burst a process can be too busy to read the answers of healthy nodes.
 	// Counting checks, and not time, lets the probes run in between.
@@ -155,7 +155,7 @@ func (v *voteLog) countVotes(nodes *member.Group) (count voteCount) {
 		}
 		if wait, ok := errors.AsType[*guard.WaitError](err); ok {
 			v.quarantined |= bit
-			if left := max(wait.Left, MinCheckDelay); count.nextEnd == 0 || left < count.nextEnd {
+			if left := max(wait.Left, minCheckDelay); count.nextEnd == 0 || left < count.nextEnd {
 				count.nextEnd = left
 			}
 		}
@@ -189,9 +189,9 @@ func (v *voteLog) nextCheck(nodes *member.Group, nextEnd time.Duration) time.Dur
 	unlogged := (inOutage && !v.logged) || len(v.newNodes) > 0
 	// In-memory nodes are not polled, because that would keep a test's virtual time running.
 	awaitsEnd := (inOutage || v.quarantined != 0) && nodes.HasConnections()
-	endsSoon := nextEnd != 0 && nextEnd <= MaxCheckDelay
+	endsSoon := nextEnd != 0 && nextEnd <= maxCheckDelay
 	if (unlogged || awaitsEnd) && !endsSoon {
-		return MaxCheckDelay
+		return maxCheckDelay
 	}
 	return nextEnd
 }
