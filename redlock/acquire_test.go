@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -23,7 +24,7 @@ func TestCancelledAcquisitionLeavesNothing(t *testing.T) {
 		for _, moment := range moments {
 			t.Run(fmt.Sprintf("NodeTimeout %v, cancelled after %v", timeout, moment), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 5, func(f *fixture) { cancelHalfWay(f, timeout, moment) })
+				fixture.InBubble(t, 5, func(f *fixture.Fake) { cancelHalfWay(f, timeout, moment) })
 			})
 		}
 	}
@@ -31,23 +32,23 @@ func TestCancelledAcquisitionLeavesNothing(t *testing.T) {
 
 // cancelHalfWay cancels the context after some nodes have set the key, but before their replies
 // arrive. The replies take 400 ms, which may exceed NodeTimeout.
-func cancelHalfWay(f *fixture, timeout, moment time.Duration) {
-	u := f.user(redlock.Config{TTL: 2 * time.Second, NodeTimeout: timeout})
-	f.warmUp(u)
-	for i, n := range f.nodes {
+func cancelHalfWay(f *fixture.Fake, timeout, moment time.Duration) {
+	u := f.User(redlock.Config{TTL: 2 * time.Second, NodeTimeout: timeout})
+	f.WarmUp(u)
+	for i, n := range f.Nodes {
 		n.Faults().DelayRequests(fakenode.Fixed(time.Duration(i) * 20 * time.Millisecond))
 	}
-	delayReplies(400*time.Millisecond, f.nodes[2:]...)
+	fixture.DelayReplies(400*time.Millisecond, f.Nodes[2:]...)
 	ctx, cancel := context.WithCancel(f.Context())
 	time.AfterFunc(moment, cancel)
 	began := time.Now()
 	_, err := u.Lock(ctx, "k")
-	f.wantErr(err, redlock.ErrNoQuorum, context.Canceled)
-	f.wantTook(began, moment, moment)
+	f.WantErr(err, redlock.ErrNoQuorum, context.Canceled)
+	f.WantTook(began, moment, moment)
 	time.Sleep(500 * time.Millisecond)
-	delayReplies(0, f.nodes...)
+	fixture.DelayReplies(0, f.Nodes...)
 	time.Sleep(800 * time.Millisecond) // long before the TTL
-	f.wantKeys("k", 0)
+	f.WantKeys("k", 0)
 	if n := u.HeldLocks(); n != 0 {
 		f.Errorf("the renewer tracks %d locks, want none", n)
 	}
@@ -57,29 +58,29 @@ func cancelHalfWay(f *fixture, timeout, moment time.Duration) {
 // calls last for many seconds when servers were frozen.
 func TestCallsAreBoundedWhateverTheClientsDo(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{NodeTimeout: shortTimeout})
-		l := f.mustLock(u, "held")
-		for _, n := range f.nodes[:3] {
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{NodeTimeout: fixture.ShortTimeout})
+		l := f.MustLock(u, "held")
+		for _, n := range f.Nodes[:3] {
 			n.Faults().IgnoreDeadlines(time.Hour)
 			n.Pause()
 		}
 		began := time.Now()
-		_, err := u.TryLock(f.withTimeout(300*time.Millisecond), "k")
-		f.wantErr(err, redlock.ErrNoQuorum)
-		f.wantTook(began, 0, 300*time.Millisecond)
+		_, err := u.TryLock(f.WithTimeout(300*time.Millisecond), "k")
+		f.WantErr(err, redlock.ErrNoQuorum)
+		f.WantTook(began, 0, 300*time.Millisecond)
 		began = time.Now()
-		f.wantErr(l.Unlock(f.Context()), redlock.ErrNoQuorum)
-		f.wantTook(began, 0, 500*time.Millisecond)
+		f.WantErr(l.Unlock(f.Context()), redlock.ErrNoQuorum)
+		f.WantTook(began, 0, 500*time.Millisecond)
 		for range 1000 {
 			began = time.Now()
-			f.wantErr(f.tryLock(u, "k"), redlock.ErrNoQuorum)
-			f.wantTook(began, 0, 500*time.Millisecond)
+			f.WantErr(f.TryLock(u, "k"), redlock.ErrNoQuorum)
+			f.WantTook(began, 0, 500*time.Millisecond)
 		}
 		began = time.Now()
 		u.Close()
-		f.wantTook(began, 0, time.Second)
-		for _, n := range f.nodes {
+		f.WantTook(began, 0, time.Second)
+		for _, n := range f.Nodes {
 			n.Resume()
 		}
 		time.Sleep(2 * time.Hour) // let the blocked calls return
@@ -90,11 +91,11 @@ func TestCallsAreBoundedWhateverTheClientsDo(t *testing.T) {
 func TestEveryKeyAlwaysHasAnExpiry(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(200) {
-		inBubble(t, 3, func(f *fixture) {
+		fixture.InBubble(t, 3, func(f *fixture.Fake) {
 			random := rand.New(rand.NewPCG(seed, 5))
-			a := f.user(redlock.Config{TTL: time.Second})
-			f.warmUp(a)
-			for i, n := range f.nodes {
+			a := f.User(redlock.Config{TTL: time.Second})
+			f.WarmUp(a)
+			for i, n := range f.Nodes {
 				n.Faults().DelayRequests(fakenode.Jitter(seed+uint64(i), 0, 20*time.Millisecond))
 				n.OnExecuted(func(x fakenode.Executed) {
 					for _, key := range x.Node.Keys() {
@@ -114,14 +115,14 @@ func TestEveryKeyAlwaysHasAnExpiry(t *testing.T) {
 				_ = l.Unlock(f.Context())
 			}()
 			time.Sleep(time.Duration(random.Int64N(int64(500 * time.Millisecond))))
-			a.cut(0, 1, 2) // simulates a crash
-			b := f.user(redlock.Config{TTL: time.Second})
+			a.Cut(0, 1, 2) // simulates a crash
+			b := f.User(redlock.Config{TTL: time.Second})
 			began := time.Now()
-			if _, err := b.Lock(f.withTimeout(10*time.Second), "k"); err != nil {
+			if _, err := b.Lock(f.WithTimeout(10*time.Second), "k"); err != nil {
 				t.Errorf("seed %d: %v", seed, err)
 			}
-			f.wantTook(began, 0, 1200*time.Millisecond)
-			a.heal(0, 1, 2)
+			f.WantTook(began, 0, 1200*time.Millisecond)
+			a.Heal(0, 1, 2)
 		})
 	}
 }
@@ -139,27 +140,27 @@ func TestForeignKeysOnAMinorityAreLeftAlone(t *testing.T) {
 	for _, foreign := range positions {
 		t.Run(fmt.Sprint("other client on ", foreign), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(f *fixture) {
-				a := f.user(redlock.Config{TTL: 5 * time.Second})
-				f.warmUp(a)
-				delayReplies(3*time.Millisecond, f.nodes...)
+			fixture.InBubble(t, 5, func(f *fixture.Fake) {
+				a := f.User(redlock.Config{TTL: 5 * time.Second})
+				f.WarmUp(a)
+				fixture.DelayReplies(3*time.Millisecond, f.Nodes...)
 				for _, i := range foreign {
-					f.nodes[i].Set("k", "foreign", time.Hour)
-					delayReplies(200*time.Millisecond, f.nodes[i])
+					f.Nodes[i].Set("k", "foreign", time.Hour)
+					fixture.DelayReplies(200*time.Millisecond, f.Nodes[i])
 				}
 				began := time.Now()
-				l, err := a.Lock(f.withTimeout(500*time.Millisecond), "k")
+				l, err := a.Lock(f.WithTimeout(500*time.Millisecond), "k")
 				if err != nil {
 					t.Fatal(err)
 				}
-				f.wantTook(began, 0, 3*time.Millisecond)
-				f.wantErr(l.Unlock(f.Context()))
-				f.wantTook(began, 0, 6*time.Millisecond)
+				f.WantTook(began, 0, 3*time.Millisecond)
+				f.WantErr(l.Unlock(f.Context()))
+				f.WantTook(began, 0, 6*time.Millisecond)
 				time.Sleep(time.Second)
-				f.wantKeys("k", len(foreign))
+				f.WantKeys("k", len(foreign))
 				for _, i := range foreign {
-					text, _ := f.nodes[i].Get("k")
-					if left := f.nodes[i].TTL("k"); text != "foreign" || left < 59*time.Minute {
+					text, _ := f.Nodes[i].Get("k")
+					if left := f.Nodes[i].TTL("k"); text != "foreign" || left < 59*time.Minute {
 						t.Errorf("node %d: %q for %v, want the other client's key for an hour", i, text, left)
 					}
 				}

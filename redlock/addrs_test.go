@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -31,8 +32,8 @@ func TestThousandsOfAddressesAreRefusedAtOnce(t *testing.T) {
 		"Addrs: 10000 nodes, at most 64": different, "Addrs[0] and Addrs[64]": same,
 		"Addrs[9]: bad": huge,
 	} {
-		_, err := newClient(t, redlock.Config{Addrs: addrs})
-		wantErr(t, err, redlock.ErrInvalid)
+		_, err := fixture.NewClient(t, redlock.Config{Addrs: addrs})
+		fixture.WantErr(t, err, redlock.ErrInvalid)
 		if text := fmt.Sprint(err); !strings.Contains(text, wantMsg) || len(text) > 20_000 {
 			t.Errorf("got %d bytes, %.500s; want %q", len(text), text, wantMsg)
 		}
@@ -44,17 +45,17 @@ func TestErrorsTruncateLongInput(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("ql:", 1<<19)
 	valid := []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}
-	c, err := newClient(t, redlock.Config{Addrs: valid})
+	c, err := fixture.NewClient(t, redlock.Config{Addrs: valid})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, ofConfig := newClient(t, redlock.Config{Addrs: valid, Identity: long, Prefix: long})
+	_, ofConfig := fixture.NewClient(t, redlock.Config{Addrs: valid, Identity: long, Prefix: long})
 	_, ofName := c.TryLock(t.Context(), long)
 	_, ofHandle := c.Resume(t.Context(), long)
 	for what, err := range map[string]error{
 		"Config": ofConfig, "a name": ofName, "a handle": ofHandle, "Admit": c.Admit(t.Context(), long),
 	} {
-		wantErr(t, err, redlock.ErrInvalid)
+		fixture.WantErr(t, err, redlock.ErrInvalid)
 		if n := len(fmt.Sprint(err)); n > 2000 {
 			t.Errorf("%s: an error of %d bytes", what, n)
 		}
@@ -65,8 +66,8 @@ func TestErrorsTruncateLongInput(t *testing.T) {
 // interpreted.
 func TestMisleadingAddressesLogAWarning(t *testing.T) {
 	t.Parallel()
-	var logs logBuffer
-	_, err := newClient(t, redlock.Config{Logger: logs.logger(), Addrs: []string{
+	var logs fixture.LogBuffer
+	_, err := fixture.NewClient(t, redlock.Config{Logger: logs.Logger(), Addrs: []string{
 		"redis://:secret@:1", "redis://127.0.0.1:2?pool_size=5", "redis://secret@127.0.0.1:3?pool_size=6"}})
 	if err != nil {
 		t.Fatal(err)
@@ -97,18 +98,18 @@ func TestAddressesOfUserClientsAreSafeToPrint(t *testing.T) {
 	} {
 		client := redis.NewClient(&redis.Options{Addr: addr, Dialer: noDial})
 		t.Cleanup(func() { client.Close() })
-		c, err := newClient(t, redlock.Config{Redis: []redis.UniversalClient{client}})
+		c, err := fixture.NewClient(t, redlock.Config{Redis: []redis.UniversalClient{client}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, err = c.TryLock(t.Context(), "k")
-		wantErr(t, err, redlock.ErrNoQuorum)
+		fixture.WantErr(t, err, redlock.ErrNoQuorum)
 		for _, text := range []string{fmt.Sprint(err), c.String()} {
 			if !strings.Contains(text, name) || !safetext.IsPlain(text) || strings.Contains(text, "secret") {
 				t.Errorf("got %q, want %q in it", text, name)
 			}
 		}
-		_, err = newClient(t, redlock.Config{Redis: []redis.UniversalClient{client,
+		_, err = fixture.NewClient(t, redlock.Config{Redis: []redis.UniversalClient{client,
 			redis.NewClient(client.Options())}})
 		if text := fmt.Sprint(err); !strings.Contains(text, "the same address twice") ||
 			strings.Contains(text, "secret") {

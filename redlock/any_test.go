@@ -10,16 +10,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
 func TestBadSlotsAreRejected(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(f *fixture) {
-		u, ctx := f.user(redlock.Config{}), f.Context()
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
+		u, ctx := f.User(redlock.Config{}), f.Context()
 		check := func(names []string, want string) {
 			_, err := u.TryLockAny(ctx, names)
-			for _, err := range []error{err, u.DoAny(ctx, names, workFor(0))} {
+			for _, err := range []error{err, u.DoAny(ctx, names, fixture.WorkFor(0))} {
 				if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(fmt.Sprint(err), want) {
 					f.Errorf("got %v, want ErrInvalid with %q", err, want)
 				}
@@ -31,50 +32,50 @@ func TestBadSlotsAreRejected(t *testing.T) {
 		check(append(redlock.Slots("k", 64), "more"), "65 names; pass at most 64")
 		check(redlock.Slots("", 2), "names[0]: name is empty")
 		check([]string{"z", "ql:k"}, "names[1]")
-		f.wantErr(u.DoAny(ctx, []string{"k"}, nil), redlock.ErrInvalid)
-		f.wantErr(u.DoAny(ctx, []string{"k"}, workFor(0), nil), redlock.ErrInvalid)
-		f.wantErr(new(redlock.Client).DoAny(ctx, []string{"k"}, workFor(0)), redlock.ErrInvalid)
+		f.WantErr(u.DoAny(ctx, []string{"k"}, nil), redlock.ErrInvalid)
+		f.WantErr(u.DoAny(ctx, []string{"k"}, fixture.WorkFor(0), nil), redlock.ErrInvalid)
+		f.WantErr(new(redlock.Client).DoAny(ctx, []string{"k"}, fixture.WorkFor(0)), redlock.ErrInvalid)
 	})
 }
 
 func TestASemaphoreFillsUpAndThenRefuses(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u, slots := f.userAt(time.Millisecond), redlock.Slots("k", 3)
-		f.mustLock(u, "k")
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u, slots := userAt(f, time.Millisecond), redlock.Slots("k", 3)
+		f.MustLock(u, "k")
 		second, err := u.TryLockAny(f.Context(), slots)
-		f.wantErr(err)
+		f.WantErr(err)
 		third, err := u.LockAny(second.Context(), slots) // nested, but another slot is free
-		f.wantErr(err)
-		f.wantHeld(third)
+		f.WantErr(err)
+		f.WantHeld(third)
 		if want := []string{"k", "k#2", "k#3"}; !slices.Equal(slots, want) {
 			f.Errorf("got %q, want %q", slots, want)
 		}
 		_, err = u.TryLockAny(f.Context(), slots)
-		f.wantErr(err, redlock.ErrHeld)
-		_, err = u.LockAny(f.withTimeout(time.Second), slots)
-		f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+		f.WantErr(err, redlock.ErrHeld)
+		_, err = u.LockAny(f.WithTimeout(time.Second), slots)
+		f.WantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 
-		u.cut(0, 1)
+		u.Cut(0, 1)
 		began := time.Now()
 		_, err = u.TryLockAny(f.Context(), redlock.Slots("other", 64))
-		f.wantErr(err, redlock.ErrNoQuorum)
-		f.wantTook(began, 0, 2*defaultTimeout)
+		f.WantErr(err, redlock.ErrNoQuorum)
+		f.WantTook(began, 0, 2*fixture.DefaultTimeout)
 		time.AfterFunc(time.Second, func() { u.Close() })
-		f.wantErr(u.DoAny(f.Context(), slots, workFor(0)), redlock.ErrClosed)
+		f.WantErr(u.DoAny(f.Context(), slots, fixture.WorkFor(0)), redlock.ErrClosed)
 	})
 }
 
 // All releases notify the same first waiter, which must pass on the slots that it does not need.
 func TestSlotsThatAreFreedTogetherAreAllTaken(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
 		slots, won := redlock.Slots("k", 4), make(chan error)
 		queue := func(context.Context, []*redlock.Lock) error {
 			for range slots {
-				u := f.userAt(time.Millisecond)
+				u := userAt(f, time.Millisecond)
 				go func() {
-					_, err := u.LockAny(f.withTimeout(time.Minute), slots,
+					_, err := u.LockAny(f.WithTimeout(time.Minute), slots,
 						redlock.WithMinHold(5*time.Second))
 					won <- err
 				}()
@@ -82,22 +83,22 @@ func TestSlotsThatAreFreedTogetherAreAllTaken(t *testing.T) {
 			}
 			return nil
 		}
-		f.wantErr(f.user(redlock.Config{}).DoAll(f.Context(), slots, queue))
+		f.WantErr(f.User(redlock.Config{}).DoAll(f.Context(), slots, queue))
 		freed := time.Now()
 		for range slots {
-			f.wantErr(<-won)
+			f.WantErr(<-won)
 		}
-		f.wantTook(freed, 0, 100*time.Millisecond)
+		f.WantTook(freed, 0, 100*time.Millisecond)
 	})
 }
 
 func TestACallAsksLastForTheSlotsThatItsClientHolds(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.userAt(time.Millisecond)
-		f.mustLock(u, "connects")
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := userAt(f, time.Millisecond)
+		f.MustLock(u, "connects")
 		began := time.Now()
-		f.mustLock(u, "free")
+		f.MustLock(u, "free")
 		oneRequest := time.Since(began)
 		type method func(context.Context, []string, ...redlock.LockOption) (*redlock.Lock, error)
 		for name, take := range map[string]method{"wait": u.LockAny, "try": u.TryLockAny} {
@@ -105,8 +106,8 @@ func TestACallAsksLastForTheSlotsThatItsClientHolds(t *testing.T) {
 			for range slots {
 				began := time.Now()
 				_, err := take(f.Context(), slots)
-				f.wantErr(err)
-				f.wantTook(began, 0, oneRequest*3/2)
+				f.WantErr(err)
+				f.WantTook(began, 0, oneRequest*3/2)
 			}
 		}
 	})

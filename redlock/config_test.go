@@ -2,7 +2,6 @@ package redlock_test
 
 import (
 	"fmt"
-	"log/slog"
 	"math"
 	"strings"
 	"testing"
@@ -10,25 +9,13 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/internal/testing/hermetic"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // threeAddrs are on loopback, because New starts to connect in the background.
 var threeAddrs = []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}
-
-// newClient calls redlock.New and closes the client when the test ends.
-func newClient(t *testing.T, cfg redlock.Config) (*redlock.Client, error) {
-	t.Helper()
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
-	c, err := redlock.New(cfg)
-	if err == nil {
-		t.Cleanup(func() { c.Close() })
-	}
-	return c, err
-}
 
 // sibson/redbeat #230, #92, #218: the renewal interval could be nearly as long as the lease.
 func TestInvalidConfigs(t *testing.T) {
@@ -144,8 +131,8 @@ func TestInvalidConfigs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, err := newClient(t, c.cfg)
-			wantErr(t, err, redlock.ErrInvalid)
+			_, err := fixture.NewClient(t, c.cfg)
+			fixture.WantErr(t, err, redlock.ErrInvalid)
 			for _, want := range c.wantMsgs {
 				if text := fmt.Sprint(err); !strings.Contains(text, want) {
 					t.Errorf("got %q, want it to say %q", text, want)
@@ -179,7 +166,7 @@ func TestValidConfigs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, err := newClient(t, cfg)
+			c, err := fixture.NewClient(t, cfg)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -216,9 +203,9 @@ func TestRiskyConfigsLogAWarning(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			var logs logBuffer
-			c.cfg.Logger = logs.logger()
-			inBubble(t, c.nodes, func(f *fixture) { f.user(c.cfg) })
+			var logs fixture.LogBuffer
+			c.cfg.Logger = logs.Logger()
+			fixture.InBubble(t, c.nodes, func(f *fixture.Fake) { f.User(c.cfg) })
 			text := logs.String()
 			if got := strings.Count(text, "level=WARN"); (got == 0) != (len(c.wantMsgs) == 0) {
 				t.Errorf("%d warnings: %s", got, text)
@@ -242,18 +229,18 @@ func TestPasswordsAreNeverShown(t *testing.T) {
 		"redis://:secret@127.0.0.1:2":       "redis://127.0.0.1:2",
 		"rediss://u:secret@127.0.0.1:3":     "rediss://127.0.0.1:3",
 	} {
-		var logs logBuffer
-		var events eventRecorder
-		c, err := newClient(t, redlock.Config{Logger: logs.logger(), Observer: events.observer(),
-			Addrs: []string{addr}})
+		var logs fixture.LogBuffer
+		var events fixture.EventRecorder
+		c, err := fixture.NewClient(t,
+			redlock.Config{Logger: logs.Logger(), Observer: events.Observer(), Addrs: []string{addr}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, err = c.TryLock(t.Context(), "k")
-		wantErr(t, err, redlock.ErrNoQuorum)
+		fixture.WantErr(t, err, redlock.ErrNoQuorum)
 		for what, text := range map[string]string{
 			"error": fmt.Sprint(err), "error in full": fmt.Sprintf("%+v", err), "log": logs.String(),
-			"nodes": fmt.Sprint(events.changes()),
+			"nodes": fmt.Sprint(events.Changes()),
 		} {
 			if strings.Contains(text, "secret") {
 				t.Errorf("%s: %s", what, text)

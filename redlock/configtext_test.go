@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -17,7 +18,7 @@ func TestAPrintedConfigOrClientShowsNoPassword(t *testing.T) {
 	addrs := []string{"redis://:secret@127.0.0.1:1/3", "127.0.0.1:2",
 		"redis://:secret@127.0.0.1:3?master_name=m&password=secret"}
 	cfg := redlock.Config{Addrs: addrs, Joining: addrs[:1], Prefix: "shop:"}
-	client, err := newClient(t, cfg)
+	client, err := fixture.NewClient(t, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

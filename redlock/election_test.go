@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -21,8 +22,8 @@ func TestElectionsInVirtualTime(t *testing.T) {
 	for _, contenders := range []int{2, 3, 5, 10, 20} {
 		t.Run(fmt.Sprintf("contenders=%d", contenders), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(f *fixture) {
-				t, clients := f.T, f.electionClients(contenders)
+			fixture.InBubble(t, 5, func(f *fixture.Fake) {
+				t, clients := f.T, electionClients(f, contenders)
 				var stats electionStats
 				for n := range elections {
 					stats.runElection(t, clients, fmt.Sprint("election ", n))
@@ -89,15 +90,15 @@ func (s *electionStats) runElection(t *testing.T, clients []*redlock.Client, nam
 }
 
 // electionClients returns clients whose messages are each delayed by 0 to 2 ms.
-func (f *fixture) electionClients(count int) (clients []*redlock.Client) {
+func electionClients(f *fixture.Fake, count int) (clients []*redlock.Client) {
 	for i := range count {
-		u := f.user(redlock.Config{})
-		for k, link := range u.links {
+		u := f.User(redlock.Config{})
+		for k, link := range u.Links {
 			seed := uint64(10*i + k)
 			link.Faults().DelayRequests(fakenode.Jitter(seed, 0, 2*time.Millisecond))
 			link.Faults().DelayReplies(fakenode.Jitter(seed+1e6, 0, 2*time.Millisecond))
 		}
-		f.wantErr(u.Do(f.Context(), "warm up", workFor(0)))
+		f.WantErr(u.Do(f.Context(), "warm up", fixture.WorkFor(0)))
 		clients = append(clients, u.Client)
 	}
 	return clients

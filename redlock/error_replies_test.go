@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -63,20 +64,20 @@ func TestErrorRepliesAreMissingVotes(t *testing.T) {
 	for text, words := range replies {
 		t.Run(text, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(f *fixture) { errorReplies(f, text, words) })
+			fixture.InBubble(t, 5, func(f *fixture.Fake) { errorReplies(f, text, words) })
 		})
 	}
 }
 
-func errorReplies(f *fixture, text, words string) {
-	u := f.user(redlock.Config{})
-	l := f.mustLock(u, "held", redlock.WithoutRenewal())
-	ours := f.mustLock(u, "freed")
+func errorReplies(f *fixture.Fake, text, words string) {
+	u := f.User(redlock.Config{})
+	l := f.MustLock(u, "held", redlock.WithoutRenewal())
+	ours := f.MustLock(u, "freed")
 	check := func(what string, err error) {
 		f.Helper()
-		f.wantErr(err, redlock.ErrNoQuorum)
+		f.WantErr(err, redlock.ErrNoQuorum)
 		named := map[string]bool{}
-		for _, node := range f.roundError(err).Errs {
+		for _, node := range f.RoundError(err).Errs {
 			named[node.Node] = true
 			if !strings.Contains(node.Error(), text) || !strings.Contains(node.Error(), words) ||
 				!strings.Contains(node.Error(), node.Node) {
@@ -91,32 +92,32 @@ func errorReplies(f *fixture, text, words string) {
 			f.Errorf("%s: nodes %v are named, want three", what, named)
 		}
 	}
-	for _, n := range f.nodes[:2] {
+	for _, n := range f.Nodes[:2] {
 		n.Refuse(text)
 	}
-	f.wantErr(f.mustLock(u, "a minority").Unlock(f.Context()))
-	f.wantErr(l.Extend(f.Context()))
-	f.nodes[2].Refuse(text)
+	f.WantErr(f.MustLock(u, "a minority").Unlock(f.Context()))
+	f.WantErr(l.Extend(f.Context()))
+	f.Nodes[2].Refuse(text)
 
-	check("TryLock", f.tryLock(u, "k"))
+	check("TryLock", f.TryLock(u, "k"))
 	check("Extend", l.Extend(f.Context()))
-	f.wantHeld(l)
+	f.WantHeld(l)
 	check("Unlock", ours.Unlock(f.Context()))
-	_, err := u.Lock(f.withTimeout(time.Second), "k")
-	f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
-	err = u.Do(f.withTimeout(time.Second), "k",
+	_, err := u.Lock(f.WithTimeout(time.Second), "k")
+	f.WantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+	err = u.Do(f.WithTimeout(time.Second), "k",
 		func(context.Context, *redlock.Lock) error { return nil })
-	f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+	f.WantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 
-	for _, n := range f.nodes[:3] {
+	for _, n := range f.Nodes[:3] {
 		n.Refuse("")
 	}
 	time.Sleep(time.Second)
-	f.wantErr(ours.Unlock(f.Context()))
-	f.wantErr(l.Extend(f.Context()))
-	f.mustLock(u, "k")
+	f.WantErr(ours.Unlock(f.Context()))
+	f.WantErr(l.Extend(f.Context()))
+	f.MustLock(u, "k")
 	synctest.Wait()
-	f.wantKeys("k", 5)
+	f.WantKeys("k", 5)
 }
 
 // This test tries every kind of failure with every call, and checks that the error kinds exclude
@@ -125,126 +126,140 @@ func TestEveryErrorHasItsKind(t *testing.T) {
 	t.Parallel()
 	const ttl = time.Second
 	fn := func(context.Context, *redlock.Lock) error { return nil }
-	down := func(f *fixture) {
-		for _, n := range f.nodes[:2] {
+	down := func(f *fixture.Fake) {
+		for _, n := range f.Nodes[:2] {
 			n.Faults().Down(true)
 		}
 	}
-	takeElsewhere := func(f *fixture) { f.mustLock(f.user(redlock.Config{TTL: ttl}), "k") }
-	type step func(f *fixture, u *user) error
-	held := func(then func(f *fixture, u *user, l *redlock.Lock) error) step {
-		return func(f *fixture, u *user) error {
-			return then(f, u, f.mustLock(u, "k", redlock.WithoutRenewal()))
+	takeElsewhere := func(f *fixture.Fake) { f.MustLock(f.User(redlock.Config{TTL: ttl}), "k") }
+	type step func(f *fixture.Fake, u *fixture.User) error
+	held := func(then func(f *fixture.Fake, u *fixture.User, l *redlock.Lock) error) step {
+		return func(f *fixture.Fake, u *fixture.User) error {
+			return then(f, u, f.MustLock(u, "k", redlock.WithoutRenewal()))
 		}
 	}
 	for name, c := range map[string]struct {
 		do   step
 		want []error
 	}{
-		"TryLock: won": {func(f *fixture, u *user) error { return f.tryLock(u, "k") }, nil},
-		"TryLock: held": {func(f *fixture, u *user) error {
+		"TryLock: won": {func(f *fixture.Fake, u *fixture.User) error {
+			return f.TryLock(u, "k")
+		}, nil},
+		"TryLock: held": {func(f *fixture.Fake, u *fixture.User) error {
 			takeElsewhere(f)
-			return f.tryLock(u, "k")
+			return f.TryLock(u, "k")
 		}, []error{redlock.ErrHeld}},
-		"TryLock: down": {func(f *fixture, u *user) error { down(f); return f.tryLock(u, "k") },
+		"TryLock: down": {func(f *fixture.Fake, u *fixture.User) error {
+			down(f)
+			return f.TryLock(u, "k")
+		},
 			[]error{redlock.ErrNoQuorum}},
-		"TryLock: closed": {func(f *fixture, u *user) error { u.Close(); return f.tryLock(u, "k") },
+		"TryLock: closed": {func(f *fixture.Fake, u *fixture.User) error {
+			u.Close()
+			return f.TryLock(u, "k")
+		},
 			[]error{redlock.ErrClosed}},
-		"TryLock: while it is being closed": {func(f *fixture, u *user) error {
-			f.warmUpAndDelay(u)
+		"TryLock: while it is being closed": {func(f *fixture.Fake, u *fixture.User) error {
+			warmUpAndDelay(f, u)
 			time.AfterFunc(50*time.Millisecond, func() { u.Close() })
-			return f.tryLock(u, "k")
+			return f.TryLock(u, "k")
 		}, []error{redlock.ErrClosed}},
-		"TryLock: the deadline passes": {func(f *fixture, u *user) error {
-			f.warmUpAndDelay(u)
-			_, err := u.TryLock(f.withTimeout(50*time.Millisecond), "k")
+		"TryLock: the deadline passes": {func(f *fixture.Fake, u *fixture.User) error {
+			warmUpAndDelay(f, u)
+			_, err := u.TryLock(f.WithTimeout(50*time.Millisecond), "k")
 			return err
 		}, []error{redlock.ErrNoQuorum, context.DeadlineExceeded}},
-		"Lock: held": {func(f *fixture, u *user) error {
+		"Lock: held": {func(f *fixture.Fake, u *fixture.User) error {
 			takeElsewhere(f)
-			_, err := u.Lock(f.withTimeout(2*ttl), "k")
+			_, err := u.Lock(f.WithTimeout(2*ttl), "k")
 			return err
 		}, []error{redlock.ErrHeld, context.DeadlineExceeded}},
-		"Lock: down": {func(f *fixture, u *user) error {
+		"Lock: down": {func(f *fixture.Fake, u *fixture.User) error {
 			down(f)
-			_, err := u.Lock(f.withTimeout(2*ttl), "k")
+			_, err := u.Lock(f.WithTimeout(2*ttl), "k")
 			return err
 		}, []error{redlock.ErrNoQuorum, context.DeadlineExceeded}},
-		"Lock: closed": {func(f *fixture, u *user) error {
+		"Lock: closed": {func(f *fixture.Fake, u *fixture.User) error {
 			u.Close()
 			_, err := u.Lock(f.Context(), "k")
 			return err
 		}, []error{redlock.ErrClosed}},
-		"Do: done": {func(f *fixture, u *user) error { return u.Do(f.Context(), "k", fn) }, nil},
-		"Do: closed": {func(f *fixture, u *user) error {
+		"Do: done": {func(f *fixture.Fake, u *fixture.User) error {
+			return u.Do(f.Context(), "k", fn)
+		}, nil},
+		"Do: closed": {func(f *fixture.Fake, u *fixture.User) error {
 			u.Close()
 			return u.Do(f.Context(), "k", fn)
 		}, []error{redlock.ErrClosed}},
-		"Extend: extended": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
+		"Extend: extended": {held(func(f *fixture.Fake, _ *fixture.User, l *redlock.Lock) error {
 			return l.Extend(f.Context())
 		}), nil},
-		"Extend: down": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
+		"Extend: down": {held(func(f *fixture.Fake, _ *fixture.User, l *redlock.Lock) error {
 			down(f)
 			return l.Extend(f.Context())
 		}), []error{redlock.ErrNoQuorum}},
-		"Extend: the deadline passes": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
-			delayReplies(100*time.Millisecond, f.nodes...)
-			return l.Extend(f.withTimeout(50 * time.Millisecond))
+		"Extend: the deadline passes": {held(func(f *fixture.Fake, _ *fixture.User,
+			l *redlock.Lock) error {
+			fixture.DelayReplies(100*time.Millisecond, f.Nodes...)
+			return l.Extend(f.WithTimeout(50 * time.Millisecond))
 		}), []error{redlock.ErrNoQuorum, context.DeadlineExceeded}},
-		"Extend: expired": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
+		"Extend: expired": {held(func(f *fixture.Fake, _ *fixture.User, l *redlock.Lock) error {
 			time.Sleep(2 * ttl)
 			return l.Extend(f.Context())
 		}), []error{redlock.ErrLost}},
-		"Extend: the keys are gone": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
-			for _, n := range f.nodes {
+		"Extend: the keys are gone": {held(func(f *fixture.Fake, _ *fixture.User,
+			l *redlock.Lock) error {
+			for _, n := range f.Nodes {
 				n.Delete("k")
 			}
 			return l.Extend(f.Context())
 		}), []error{redlock.ErrLost}},
-		"Extend: freed": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
-			f.wantErr(l.Unlock(f.Context()))
+		"Extend: freed": {held(func(f *fixture.Fake, _ *fixture.User, l *redlock.Lock) error {
+			f.WantErr(l.Unlock(f.Context()))
 			return l.Extend(f.Context())
 		}), []error{redlock.ErrNotHeld}},
-		"Extend: closed": {held(func(f *fixture, u *user, l *redlock.Lock) error {
-			f.wantErr(u.Close())
+		"Extend: closed": {held(func(f *fixture.Fake, u *fixture.User, l *redlock.Lock) error {
+			f.WantErr(u.Close())
 			return l.Extend(f.Context())
 		}), []error{redlock.ErrClosed}},
-		"Unlock: freed": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
+		"Unlock: freed": {held(func(f *fixture.Fake, _ *fixture.User, l *redlock.Lock) error {
 			return l.Unlock(f.Context())
 		}), nil},
-		"Unlock: down": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
+		"Unlock: down": {held(func(f *fixture.Fake, _ *fixture.User, l *redlock.Lock) error {
 			down(f)
 			return l.Unlock(f.Context())
 		}), []error{redlock.ErrNoQuorum}},
-		"Unlock: lost": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
+		"Unlock: lost": {held(func(f *fixture.Fake, _ *fixture.User, l *redlock.Lock) error {
 			time.Sleep(2 * ttl)
 			return l.Unlock(f.Context())
 		}), []error{redlock.ErrNotHeld, redlock.ErrLost}},
-		"Unlock: lost and taken": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
+		"Unlock: lost and taken": {held(func(f *fixture.Fake, _ *fixture.User, l *redlock.Lock) error {
 			time.Sleep(2 * ttl)
 			takeElsewhere(f)
 			return l.Unlock(f.Context())
 		}), []error{redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld}},
-		"Unlock: overwritten by another client": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
-			f.setKey("k", "ql1:B/1", time.Minute)
+		"Unlock: overwritten by another client": {held(func(f *fixture.Fake,
+			_ *fixture.User, l *redlock.Lock) error {
+			f.SetKey("k", "ql1:B/1", time.Minute)
 			return l.Unlock(f.Context())
 		}), []error{redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld}},
-		"Unlock: gone while it was valid": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
-			for _, n := range f.nodes {
+		"Unlock: gone while it was valid": {held(func(f *fixture.Fake,
+			_ *fixture.User, l *redlock.Lock) error {
+			for _, n := range f.Nodes {
 				n.Delete("k")
 			}
 			return l.Unlock(f.Context())
 		}), []error{redlock.ErrNotHeld, redlock.ErrLost}},
-		"Unlock: closed": {held(func(f *fixture, u *user, l *redlock.Lock) error {
-			f.wantErr(u.Close())
+		"Unlock: closed": {held(func(f *fixture.Fake, u *fixture.User, l *redlock.Lock) error {
+			f.WantErr(u.Close())
 			return l.Unlock(f.Context())
 		}), []error{redlock.ErrClosed}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				err := c.do(f, f.user(redlock.Config{TTL: ttl}))
-				f.wantErr(err, c.want...)
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				err := c.do(f, f.User(redlock.Config{TTL: ttl}))
+				f.WantErr(err, c.want...)
 				op, _, _ := strings.Cut(strings.ToLower(strings.TrimPrefix(name, "Try")), ":")
 				if op == "do" {
 					op = "lock"
@@ -252,7 +267,7 @@ func TestEveryErrorHasItsKind(t *testing.T) {
 				if err == nil {
 					return
 				}
-				if round := f.roundError(err); round.Op != op || round.Name != "k" {
+				if round := f.RoundError(err); round.Op != op || round.Name != "k" {
 					t.Errorf("op %q of %q, want %q of \"k\"", round.Op, round.Name, op)
 				}
 				if text := err.Error(); !strings.HasPrefix(text, fmt.Sprintf("redlock: %s \"k\": ", op)) {
@@ -264,9 +279,9 @@ func TestEveryErrorHasItsKind(t *testing.T) {
 }
 
 // warmUpAndDelay completes the user's handshakes, and then delays each reply by 100 ms.
-func (f *fixture) warmUpAndDelay(u *user) {
-	f.warmUp(u)
-	delayReplies(100*time.Millisecond, f.nodes...)
+func warmUpAndDelay(f *fixture.Fake, u *fixture.User) {
+	f.WarmUp(u)
+	fixture.DelayReplies(100*time.Millisecond, f.Nodes...)
 }
 
 // go-redsync/redsync #125, #107, #124: Unlock always said "already taken", whether the lock had never
@@ -274,24 +289,24 @@ func (f *fixture) warmUpAndDelay(u *user) {
 // TestEveryErrorHasItsKind covers the first three.
 func TestLockNamedLikeAnApplicationsHash(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		l := f.mustLock(u, "k")
-		for _, n := range f.nodes {
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		l := f.MustLock(u, "k")
+		for _, n := range f.Nodes {
 			n.SetHash("k", map[string]string{"the application's": "data"}, 0)
 			n.SetHash("never locked", map[string]string{"the application's": "data"}, 0)
 		}
 		for what, err := range map[string]error{
-			"TryLock": f.tryLock(u, "never locked"), "Unlock": l.Unlock(f.Context()),
+			"TryLock": f.TryLock(u, "never locked"), "Unlock": l.Unlock(f.Context()),
 		} {
-			f.wantErr(err, redlock.ErrNoQuorum)
-			if round := f.roundError(err); len(round.Errs) < 2 ||
+			f.WantErr(err, redlock.ErrNoQuorum)
+			if round := f.RoundError(err); len(round.Errs) < 2 ||
 				!strings.Contains(round.Errs[0].Error(), "WRONGTYPE") {
 				t.Errorf("%s: %v, want the nodes' WRONGTYPE", what, err)
 			}
 		}
 		time.Sleep(time.Minute) // until all retries have ended
-		for _, n := range f.nodes {
+		for _, n := range f.Nodes {
 			for _, key := range []string{"k", "never locked"} {
 				if n.Hash(key)["the application's"] != "data" || n.TTL(key) != fakenode.NoExpiry {
 					t.Errorf("%v: %q was changed", n, key)
@@ -309,27 +324,27 @@ func TestMembersOfAClusterAreNamedAsSuch(t *testing.T) {
 		"CLUSTERDOWN The cluster is down", "CROSSSLOT Keys in request don't hash to the same slot"} {
 		t.Run(text, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				u := f.user(redlock.Config{})
-				for _, n := range f.nodes {
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				u := f.User(redlock.Config{})
+				for _, n := range f.Nodes {
 					n.Refuse(text)
 				}
-				err := f.tryLock(u, "k")
-				f.wantErr(err, redlock.ErrNoQuorum)
-				for _, node := range f.roundError(err).Errs {
+				err := f.TryLock(u, "k")
+				f.WantErr(err, redlock.ErrNoQuorum)
+				for _, node := range f.RoundError(err).Errs {
 					if !strings.Contains(node.Error(), "Redis Cluster") ||
 						!strings.Contains(node.Error(), node.Node) {
 						t.Errorf("got %v, want it to say what is wrong, with the address", node)
 					}
 				}
-				f.wantKeys("k", 0)
+				f.WantKeys("k", 0)
 			})
 		})
 	}
 	t.Run("the same server twice", func(t *testing.T) {
 		t.Parallel()
 		_, err := redlock.New(redlock.Config{Addrs: []string{"localhost:6379", "b:1", "127.0.0.1:6379"}})
-		wantErr(t, err, redlock.ErrInvalid)
+		fixture.WantErr(t, err, redlock.ErrInvalid)
 		if !strings.Contains(fmt.Sprint(err), "Addrs[0] and Addrs[2]") {
 			t.Errorf("got %v, want both indexes named", err)
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -26,11 +27,11 @@ func wantText(t *testing.T, err error, want string) {
 // "for another 10s", as if that were guaranteed.
 func TestTextOfAHeldLock(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		f.mustLock(f.user(redlock.Config{Identity: "web-3:4711"}), "k")
-		b := f.user(redlock.Config{})
-		f.warmUp(b)
-		wantText(t, f.tryLock(b, "k"), `redlock: lock "k": held by another; `+
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		f.MustLock(f.User(redlock.Config{Identity: "web-3:4711"}), "k")
+		b := f.User(redlock.Config{})
+		f.WarmUp(b)
+		wantText(t, f.TryLock(b, "k"), `redlock: lock "k": held by another; `+
 			`held by web-3:4711 (expires in 10s unless released or renewed)`)
 		synctest.Wait()
 	})
@@ -39,24 +40,24 @@ func TestTextOfAHeldLock(t *testing.T) {
 // The holder is usually another request of a service, so the error must not blame the caller.
 func TestTextOfALockHeldBySelf(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a := f.user(redlock.Config{Identity: "web-3:4711"})
-		l := f.mustLock(a, "k")
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a := f.User(redlock.Config{Identity: "web-3:4711"})
+		l := f.MustLock(a, "k")
 		const own = `redlock: lock "k": held by another call of this process`
-		wantText(t, f.tryLock(a, "k"), own)
-		_, err := a.Lock(f.withTimeout(time.Second), "k")
+		wantText(t, f.TryLock(a, "k"), own)
+		_, err := a.Lock(f.WithTimeout(time.Second), "k")
 		wantText(t, err, own+", context deadline exceeded")
 		for range 2 {
-			go a.Lock(f.withTimeout(2*time.Second), "k")
+			go a.Lock(f.WithTimeout(2*time.Second), "k")
 		}
 		_, err = a.Lock(f.Context(), "k", redlock.WithMaxWait(time.Second))
 		wantText(t, err, own+", WithMaxWait reached (3 calls of this client were waiting)")
 		time.Sleep(2 * time.Second)
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(l.Unlock(f.Context()))
 
 		// Processes can share an identity.
-		f.mustLock(f.user(redlock.Config{Identity: "web-3:4711"}), "k")
-		wantText(t, f.tryLock(a, "k"), `redlock: lock "k": already held; held by web-3:4711,`+
+		f.MustLock(f.User(redlock.Config{Identity: "web-3:4711"}), "k")
+		wantText(t, f.TryLock(a, "k"), `redlock: lock "k": already held; held by web-3:4711,`+
 			` this client's own identity (expires in 10s unless released or renewed)`)
 		synctest.Wait()
 	})
@@ -65,12 +66,12 @@ func TestTextOfALockHeldBySelf(t *testing.T) {
 // On some servers the last braces of a key are its hash tag, so those in a name defeat the Prefix.
 func TestTextOfANameWithBraces(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(f *fixture) {
-		u := f.user(redlock.Config{Prefix: "{shop}:"})
-		f.warmUp(u)
-		f.nodes[0].Refuse("CROSSSLOT Keys in request don't hash to the same slot")
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{Prefix: "{shop}:"})
+		f.WarmUp(u)
+		f.Nodes[0].Refuse("CROSSSLOT Keys in request don't hash to the same slot")
 		const want = "remove the braces from the name"
-		if text := fmt.Sprint(f.tryLock(u, "order:{42}")); !strings.Contains(text, want) {
+		if text := fmt.Sprint(f.TryLock(u, "order:{42}")); !strings.Contains(text, want) {
 			t.Errorf("got %q, want %q", text, want)
 		}
 	})
@@ -80,16 +81,16 @@ func TestTextOfANameWithBraces(t *testing.T) {
 // logs and terminals.
 func TestTextOfAnUnprintableHolder(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.WarmUp(u)
 		for value, shown := range map[string]string{
 			"a\x1b[31m\nb":             `"a\x1b[31m\nb"`,
 			strings.Repeat("z", 1<<20): `"` + strings.Repeat("z", redlock.MaxIdentityLen) + `"`,
 			"größer/1":                 "größer/1",
 		} {
-			f.setKey("k", value, time.Minute)
-			wantText(t, f.tryLock(u, "k"), `redlock: lock "k": held by another; `+
+			f.SetKey("k", value, time.Minute)
+			wantText(t, f.TryLock(u, "k"), `redlock: lock "k": held by another; `+
 				`held by `+shown+` (expires in 1m0s unless released or renewed)`)
 		}
 		synctest.Wait()
@@ -99,8 +100,8 @@ func TestTextOfAnUnprintableHolder(t *testing.T) {
 // Regression test: errors that concern no lock named the lock "".
 func TestTextWithoutAName(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
 		ctx, cancel := context.WithCancel(f.Context())
 		cancel()
 		wantText(t, u.Admit(ctx), `redlock: admit: context canceled`)
@@ -111,16 +112,17 @@ func TestTextWithoutAName(t *testing.T) {
 // The remaining quarantine must not be shown as the remaining TTL of another client's key.
 func TestTextOfQuarantinedNodesAndAForeignKey(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
-		f.nodes[1].RestartEmpty()
-		f.nodes[2].RestartEmpty()
-		f.nodes[0].Set("k", "ql1:web-3:4711/!", 2*time.Second)
-		delayReplies(10*time.Millisecond, f.nodes[1:]...) // so that node 0 answers before the verdict
-		err := f.tryLock(u, "k")
-		f.wantErr(err, redlock.ErrNoQuorum)
-		if left := f.roundError(err).Remaining; left <= 2*time.Second {
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.WarmUp(u)
+		f.Nodes[1].RestartEmpty()
+		f.Nodes[2].RestartEmpty()
+		f.Nodes[0].Set("k", "ql1:web-3:4711/!", 2*time.Second)
+		fixture.DelayReplies(10*time.Millisecond,
+			f.Nodes[1:]...) // so that node 0 answers before the verdict
+		err := f.TryLock(u, "k")
+		f.WantErr(err, redlock.ErrNoQuorum)
+		if left := f.RoundError(err).Remaining; left <= 2*time.Second {
 			f.Fatalf("Remaining is %v, want the longer quarantine of the nodes", left)
 		}
 		if text := err.Error(); !strings.Contains(text, "found a key of web-3:4711;") {
@@ -134,29 +136,29 @@ func TestTextOfAFailureWithEnoughVotes(t *testing.T) {
 	t.Parallel()
 	t.Run("the votes came too late", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			u := f.user(redlock.Config{TTL: time.Second})
-			f.warmUp(u)
-			delayReplies(10*time.Millisecond, f.nodes...)
-			time.AfterFunc(5*time.Millisecond, func() { u.clock.stepWall(2 * time.Second) })
-			err := f.tryLock(u, "k")
-			f.wantErr(err, redlock.ErrNoQuorum)
+		fixture.InBubble(t, 5, func(f *fixture.Fake) {
+			u := f.User(redlock.Config{TTL: time.Second})
+			f.WarmUp(u)
+			fixture.DelayReplies(10*time.Millisecond, f.Nodes...)
+			time.AfterFunc(5*time.Millisecond, func() { u.Clock.StepWall(2 * time.Second) })
+			err := f.TryLock(u, "k")
+			f.WantErr(err, redlock.ErrNoQuorum)
 			wantText(t, err, fmt.Sprintf(`redlock: lock "k": no quorum; %d of 5 votes, 3 needed, but the `+
-				`round took longer than the validity of a TTL of 1s`, f.roundError(err).Votes))
+				`round took longer than the validity of a TTL of 1s`, f.RoundError(err).Votes))
 			time.Sleep(time.Second)
 		})
 	})
 	t.Run("the fencing token was not stored", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(f *fixture) {
-			u := f.user(redlock.Config{})
-			f.warmUp(u)
+		fixture.InBubble(t, 3, func(f *fixture.Fake) {
+			u := f.User(redlock.Config{})
+			f.WarmUp(u)
 			ahead := fmt.Sprint(time.Now().Add(time.Hour).UnixMicro())
-			f.nodes[0].SetHash("ql:h:k", map[string]string{"token": ahead}, time.Hour)
-			f.nodes[1].Refuse("ERR no", "raise")
-			f.nodes[2].Refuse("ERR no", "raise", "acquire")
-			err := f.tryLock(u, "k")
-			f.wantErr(err, redlock.ErrNoQuorum)
+			f.Nodes[0].SetHash("ql:h:k", map[string]string{"token": ahead}, time.Hour)
+			f.Nodes[1].Refuse("ERR no", "raise")
+			f.Nodes[2].Refuse("ERR no", "raise", "acquire")
+			err := f.TryLock(u, "k")
+			f.WantErr(err, redlock.ErrNoQuorum)
 			if text := err.Error(); !strings.Contains(text,
 				"; 2 of 3 votes, 2 needed, but the fencing token was not stored in time; ") {
 				t.Errorf("got %q, want the vote count and the real cause", text)
@@ -168,18 +170,18 @@ func TestTextOfAFailureWithEnoughVotes(t *testing.T) {
 // If Unlock finds that the keys have expired, the error must not mention votes.
 func TestTextOfAnUnlockAfterALoss(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{TTL: time.Second})
-		f.warmUp(u)
-		l := f.mustLock(u, "k", redlock.WithoutRenewal())
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{TTL: time.Second})
+		f.WarmUp(u)
+		l := f.MustLock(u, "k", redlock.WithoutRenewal())
 		time.Sleep(2 * time.Second)
 		err := l.Unlock(f.Context())
-		f.wantErr(err, redlock.ErrNotHeld, redlock.ErrLost)
+		f.WantErr(err, redlock.ErrNotHeld, redlock.ErrLost)
 		wantText(t, err, `redlock: unlock "k": not held, lock lost (its validity expired)`)
-		l = f.mustLock(u, "k", redlock.WithMaxHold(500*time.Millisecond))
+		l = f.MustLock(u, "k", redlock.WithMaxHold(500*time.Millisecond))
 		time.Sleep(time.Second)
 		err = l.Unlock(f.Context())
-		f.wantErr(err, redlock.ErrNotHeld, redlock.ErrLost)
+		f.WantErr(err, redlock.ErrNotHeld, redlock.ErrLost)
 		wantText(t, err, `redlock: unlock "k": not held, lock lost (it reached its WithMaxHold of 500ms)`)
 	})
 }
@@ -188,15 +190,15 @@ func TestTextOfAnUnlockAfterALoss(t *testing.T) {
 // NodeError.
 func TestTextGroupsNodesWithTheSameError(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.WarmUp(u)
 		for _, i := range []int{0, 2} {
-			f.nodes[i].SetHash("k", map[string]string{"the application's": "data"}, 0)
+			f.Nodes[i].SetHash("k", map[string]string{"the application's": "data"}, 0)
 		}
-		f.nodes[1].Faults().Down(true)
-		err := f.tryLock(u, "k")
-		f.wantErr(err, redlock.ErrNoQuorum)
+		f.Nodes[1].Faults().Down(true)
+		err := f.TryLock(u, "k")
+		f.WantErr(err, redlock.ErrNoQuorum)
 		text := err.Error()
 		if !strings.Contains(text, "; nodes node0:6379, node2:6379: lock: the name is in "+
 			"use for something that is not a lock: WRONGTYPE ") ||
@@ -204,7 +206,7 @@ func TestTextGroupsNodesWithTheSameError(t *testing.T) {
 			t.Errorf("got %q, want WRONGTYPE once with its two nodes, and the error of node1", text)
 		}
 		var names []string
-		for _, e := range f.roundError(err).Unwrap() {
+		for _, e := range f.RoundError(err).Unwrap() {
 			if node, ok := errors.AsType[*redlock.NodeError](e); ok {
 				names = append(names, node.Node)
 			}
@@ -219,14 +221,14 @@ func TestTextGroupsNodesWithTheSameError(t *testing.T) {
 // The most common node error is the likely cause, so it comes first.
 func TestMostCommonNodeErrorComesFirst(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
-		f.nodes[0].Faults().Down(true)
-		for _, n := range f.nodes[3:] {
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.WarmUp(u)
+		f.Nodes[0].Faults().Down(true)
+		for _, n := range f.Nodes[3:] {
 			n.Refuse("WRONGPASS invalid username-password pair or user is disabled.")
 		}
-		err := f.tryLock(u, "k")
+		err := f.TryLock(u, "k")
 		if text := fmt.Sprint(err); !strings.Contains(text,
 			"3 needed; nodes node3:6379, node4:6379: lock: refused the password: ") {
 			t.Errorf("got %q, want the refused passwords first", text)
@@ -238,16 +240,16 @@ func TestMostCommonNodeErrorComesFirst(t *testing.T) {
 // could not be checked.
 func TestTheLogNamesAMissingPassword(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		for _, n := range f.nodes {
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		for _, n := range f.Nodes {
 			n.Refuse("NOAUTH Authentication required.")
 		}
-		a := f.process(redlock.Config{})
-		err := f.tryLock(&a.user, "k")
+		a := f.Process(redlock.Config{})
+		err := f.TryLock(&a.User, "k")
 		if text := fmt.Sprint(err); !strings.Contains(text, ": lock: requires a password: ") {
 			t.Errorf("got %q, want it to mention the missing password", text)
 		}
-		if text := a.log.String(); !strings.Contains(text, `error="requires a password`) ||
+		if text := a.Log.String(); !strings.Contains(text, `error="requires a password`) ||
 			strings.Contains(text, "independent") {
 			t.Errorf("got log %s, want only the missing password", text)
 		}
@@ -256,11 +258,11 @@ func TestTheLogNamesAMissingPassword(t *testing.T) {
 
 func TestOneNodeWithAWrongPasswordSaysNothingOfVotes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(f *fixture) {
-		f.nodes[0].Refuse("WRONGPASS invalid username-password pair or user is disabled.")
-		a := f.process(redlock.Config{})
-		err := f.tryLock(&a.user, "k")
-		text := fmt.Sprint(err, a.log.String())
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
+		f.Nodes[0].Refuse("WRONGPASS invalid username-password pair or user is disabled.")
+		a := f.Process(redlock.Config{})
+		err := f.TryLock(&a.User, "k")
+		text := fmt.Sprint(err, a.Log.String())
 		if !strings.Contains(text, "refused the password") || strings.Contains(text, "vot") {
 			t.Errorf("got %s, want the password and no votes", text)
 		}
@@ -270,13 +272,13 @@ func TestOneNodeWithAWrongPasswordSaysNothingOfVotes(t *testing.T) {
 // A node can reply with arbitrary bytes. Errors must stay printable.
 func TestNodeRepliesAreSafeToPrint(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a := f.process(redlock.Config{})
-		for _, n := range f.nodes {
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a := f.Process(redlock.Config{})
+		for _, n := range f.Nodes {
 			n.Refuse("ERR \x1b[2J\u202e\u009b\xff")
 		}
-		err := f.tryLock(&a.user, "k")
-		texts := []string{err.Error(), f.roundError(err).Errs[0].Err.Error(),
+		err := f.TryLock(&a.User, "k")
+		texts := []string{err.Error(), f.RoundError(err).Errs[0].Err.Error(),
 			a.Nodes(f.Context())[0].Err.Error()}
 		for _, text := range texts {
 			if !safetext.IsPlain(text) || !strings.Contains(text, `ERR \x1b[2J\u202e\u009b\xff`) {

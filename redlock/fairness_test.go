@@ -9,14 +9,15 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // userAt returns a connected user with the given round trip to each node.
-func (f *fixture) userAt(roundTrip time.Duration) *user {
-	u := f.user(redlock.Config{})
-	f.warmUp(u)
-	for _, link := range u.links {
+func userAt(f *fixture.Fake, roundTrip time.Duration) *fixture.User {
+	u := f.User(redlock.Config{})
+	f.WarmUp(u)
+	for _, link := range u.Links {
 		link.Faults().DelayRequests(fakenode.Fixed(roundTrip / 2))
 		link.Faults().DelayReplies(fakenode.Fixed(roundTrip / 2))
 	}
@@ -41,20 +42,20 @@ func TestLoopsAtUnequalDistancesShareALock(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, tc.nodes, func(f *fixture) {
-				users := []*user{f.userAt(tc.far)}
+			fixture.InBubble(t, tc.nodes, func(f *fixture.Fake) {
+				users := []*fixture.User{userAt(f, tc.far)}
 				for range tc.near {
-					users = append(users, f.userAt(ms))
+					users = append(users, userAt(f, ms))
 				}
-				for _, n := range f.nodes[:tc.down] {
+				for _, n := range f.Nodes[:tc.down] {
 					n.Faults().Down(true)
 				}
-				ctx, turns := f.withTimeout(40*(tc.hold+tc.far)), make([]int, len(users))
-				do := func(u *user) error {
+				ctx, turns := f.WithTimeout(40*(tc.hold+tc.far)), make([]int, len(users))
+				do := func(u *fixture.User) error {
 					if tc.slots > 0 {
-						return u.DoAny(ctx, redlock.Slots("k", tc.slots), workFor(tc.hold))
+						return u.DoAny(ctx, redlock.Slots("k", tc.slots), fixture.WorkFor(tc.hold))
 					}
-					return u.Do(ctx, "k", workFor(tc.hold), tc.opts...)
+					return u.Do(ctx, "k", fixture.WorkFor(tc.hold), tc.opts...)
 				}
 				var all sync.WaitGroup
 				for i, u := range users {
@@ -77,22 +78,22 @@ func TestLoopsAtUnequalDistancesShareALock(t *testing.T) {
 func TestADistantWaiterIsOvertakenForEightRoundTrips(t *testing.T) {
 	t.Parallel()
 	for _, roundTrip := range []time.Duration{70 * time.Millisecond, 200 * time.Millisecond} {
-		inBubble(t, 3, func(f *fixture) {
-			far := f.userAt(roundTrip)
+		fixture.InBubble(t, 3, func(f *fixture.Fake) {
+			far := userAt(f, roundTrip)
 			ctx, cancel := context.WithTimeout(f.Context(), 10*time.Second)
 			var all sync.WaitGroup
 			for range 3 {
-				u := f.userAt(time.Millisecond)
+				u := userAt(f, time.Millisecond)
 				all.Go(func() {
-					for u.Do(ctx, "k", workFor(50*time.Millisecond)) == nil {
+					for u.Do(ctx, "k", fixture.WorkFor(50*time.Millisecond)) == nil {
 					}
 				})
 			}
 			time.Sleep(100 * time.Millisecond)
 			began := time.Now()
 			_, err := far.Lock(ctx, "k")
-			f.wantErr(err)
-			f.wantTook(began, 0, 12*roundTrip)
+			f.WantErr(err)
+			f.WantTook(began, 0, 12*roundTrip)
 			cancel()
 			all.Wait()
 		})
@@ -104,20 +105,20 @@ func TestAFreeLockDoesNotWaitForDepartedWaiters(t *testing.T) {
 	t.Parallel()
 	for _, after := range []time.Duration{-10 * time.Millisecond, 0, 10 * time.Millisecond} {
 		t.Run(fmt.Sprint(after), func(t *testing.T) {
-			inBubble(t, 3, func(f *fixture) {
-				l := f.mustLock(f.user(redlock.Config{}), "k")
-				first, last := f.userAt(time.Millisecond), f.userAt(time.Millisecond)
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				l := f.MustLock(f.User(redlock.Config{}), "k")
+				first, last := userAt(f, time.Millisecond), userAt(f, time.Millisecond)
 				go first.Lock(f.Context(), "k")
 				time.Sleep(time.Second)
-				won := f.lockInBackground(f.userAt(time.Millisecond), "k")
+				won := f.LockInBackground(userAt(f, time.Millisecond), "k")
 				time.Sleep(8 * time.Second)
-				go last.Lock(f.withTimeout(100*time.Millisecond+after), "k")
-				first.cut(0, 1, 2)
+				go last.Lock(f.WithTimeout(100*time.Millisecond+after), "k")
+				first.Cut(0, 1, 2)
 				time.Sleep(100 * time.Millisecond)
 				freed := time.Now()
-				f.wantErr(l.Unlock(f.Context()))
+				f.WantErr(l.Unlock(f.Context()))
 				<-won
-				f.wantTook(freed, 0, 300*time.Millisecond)
+				f.WantTook(freed, 0, 300*time.Millisecond)
 			})
 		})
 	}
@@ -127,19 +128,19 @@ func TestAFreeLockDoesNotWaitForDepartedWaiters(t *testing.T) {
 // lock for that client, or the next holder would have a bare majority.
 func TestAWinnerLeavesTheQueuesOfAllNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		holder := f.user(redlock.Config{})
-		second, third := f.userAt(time.Millisecond), f.userAt(time.Millisecond)
-		f.warmUp(holder)
-		l := f.mustLock(holder, "k")
-		holder.links[2].Faults().DelayRequests(fakenode.Fixed(10 * time.Millisecond))
-		go second.Do(f.Context(), "k", workFor(20*time.Millisecond))
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		holder := f.User(redlock.Config{})
+		second, third := userAt(f, time.Millisecond), userAt(f, time.Millisecond)
+		f.WarmUp(holder)
+		l := f.MustLock(holder, "k")
+		holder.Links[2].Faults().DelayRequests(fakenode.Fixed(10 * time.Millisecond))
+		go second.Do(f.Context(), "k", fixture.WorkFor(20*time.Millisecond))
 		time.Sleep(20 * time.Millisecond)
-		time.AfterFunc(20*time.Millisecond, func() { f.wantErr(l.Unlock(f.Context())) })
+		time.AfterFunc(20*time.Millisecond, func() { f.WantErr(l.Unlock(f.Context())) })
 		_, err := third.Lock(f.Context(), "k")
-		f.wantErr(err)
+		f.WantErr(err)
 		time.Sleep(2 * time.Millisecond) // too soon for a repair
-		f.wantKeys("k", 3)
+		f.WantKeys("k", 3)
 	})
 }
 
@@ -148,8 +149,8 @@ func TestAWriterAndBusyReadersTakeTurns(t *testing.T) {
 	for name, pause := range map[string]time.Duration{"with pauses": time.Second, "in a loop": 0} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 1, func(f *fixture) {
-				slots, busy := redlock.Slots("catalog", 8), f.withTimeout(6*time.Second)
+			fixture.InBubble(t, 1, func(f *fixture.Fake) {
+				slots, busy := redlock.Slots("catalog", 8), f.WithTimeout(6*time.Second)
 				var all sync.WaitGroup
 				loop := func(who string, pause time.Duration, call func() error) {
 					for time.Sleep(pause); busy.Err() == nil; time.Sleep(pause) {
@@ -159,10 +160,10 @@ func TestAWriterAndBusyReadersTakeTurns(t *testing.T) {
 					}
 				}
 				limit := redlock.WithMaxWait(3 * time.Second)
-				readers := []*user{f.userAt(time.Millisecond), f.userAt(time.Millisecond)}
-				writer := f.userAt(time.Millisecond)
+				readers := []*fixture.User{userAt(f, time.Millisecond), userAt(f, time.Millisecond)}
+				writer := userAt(f, time.Millisecond)
 				for i := range 24 {
-					read := workFor(time.Duration(130+2*i) * time.Millisecond)
+					read := fixture.WorkFor(time.Duration(130+2*i) * time.Millisecond)
 					all.Go(func() {
 						loop("reader", 0, func() error {
 							return readers[i%2].DoAny(f.Context(), slots, read, limit)
@@ -180,21 +181,21 @@ func TestAWriterAndBusyReadersTakeTurns(t *testing.T) {
 // Each of four clients has a backlog of transfers for one account, which also need the ledger.
 func TestABacklogOfDoAllDoesNotDelayACallForALaterName(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(f *fixture) {
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
 		transfer := func(context.Context, []*redlock.Lock) error {
 			time.Sleep(100 * time.Millisecond)
 			return nil
 		}
 		var all sync.WaitGroup
 		for account := range 4 {
-			u, names := f.userAt(time.Millisecond), []string{fmt.Sprint("account ", account), "ledger"}
+			u, names := userAt(f, time.Millisecond), []string{fmt.Sprint("account ", account), "ledger"}
 			for range 10 {
-				all.Go(func() { f.wantErr(u.DoAll(f.Context(), names, transfer)) })
+				all.Go(func() { f.WantErr(u.DoAll(f.Context(), names, transfer)) })
 			}
 		}
-		u := f.userAt(time.Millisecond)
+		u := userAt(f, time.Millisecond)
 		time.Sleep(time.Second)
-		f.wantErr(u.Do(f.Context(), "ledger", workFor(0), redlock.WithMaxWait(time.Second)))
+		f.WantErr(u.Do(f.Context(), "ledger", fixture.WorkFor(0), redlock.WithMaxWait(time.Second)))
 		all.Wait()
 	})
 }
@@ -213,16 +214,16 @@ func TestDoAllKeepsItsPlaceAmongTheCallsOfItsOwnClient(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				u, rival := f.userAt(time.Millisecond), f.userAt(time.Millisecond)
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				u, rival := userAt(f, time.Millisecond), userAt(f, time.Millisecond)
 				var all sync.WaitGroup
-				all.Go(func() { f.wantErr(rival.Do(f.Context(), "b", workFor(3*time.Second))) })
-				all.Go(func() { f.wantErr(rival.Do(f.Context(), "c", workFor(4*time.Second))) })
+				all.Go(func() { f.WantErr(rival.Do(f.Context(), "b", fixture.WorkFor(3*time.Second))) })
+				all.Go(func() { f.WantErr(rival.Do(f.Context(), "c", fixture.WorkFor(4*time.Second))) })
 				served := make(chan string, len(tc.want))
 				for _, at := range tc.callsAt {
 					all.Go(func() {
 						time.Sleep(at)
-						f.wantErr(u.Do(f.Context(), "c", func(context.Context, *redlock.Lock) error {
+						f.WantErr(u.Do(f.Context(), "c", func(context.Context, *redlock.Lock) error {
 							served <- at.String()
 							return nil
 						}))
@@ -231,7 +232,7 @@ func TestDoAllKeepsItsPlaceAmongTheCallsOfItsOwnClient(t *testing.T) {
 				time.Sleep(time.Second)
 				began := time.Now()
 				names := []string{"a", "b", "c"}
-				f.wantErr(u.DoAll(f.Context(), names, func(context.Context, []*redlock.Lock) error {
+				f.WantErr(u.DoAll(f.Context(), names, func(context.Context, []*redlock.Lock) error {
 					served <- "DoAll"
 					return nil
 				}))

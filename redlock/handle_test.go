@@ -15,22 +15,13 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// detach calls Detach, which must succeed.
-func (f *fixture) detach(l *redlock.Lock) string {
-	f.Helper()
-	handle, err := l.Detach()
-	if err != nil {
-		f.Fatalf("Detach: %v", err)
-	}
-	return handle
-}
-
-// contend keeps trying to take the lock until stop is called. stop returns the number of wins.
-func (f *fixture) contend(u *user, name string) (stop func() int) {
+// contendFor keeps trying to take the lock until stop is called. stop returns the number of wins.
+func contendFor(f *fixture.Fake, u *fixture.User, name string) (stop func() int) {
 	ctx, cancel := context.WithCancel(f.Context())
 	wins := 0
 	done := make(chan struct{})
@@ -51,18 +42,18 @@ func (f *fixture) contend(u *user, name string) (stop func() int) {
 // the shorter TTL.
 func TestResumeWithShorterTTLExpiresSooner(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
 		long := redlock.Config{MaxTTL: 30 * time.Second}
-		a, b, c := f.user(long), f.user(long), f.user(long)
-		handle := f.detach(f.mustLock(a, "k", redlock.WithTTL(30*time.Second)))
+		a, b, c := f.User(long), f.User(long), f.User(long)
+		handle := f.Detach(f.MustLock(a, "k", redlock.WithTTL(30*time.Second)))
 		l, err := b.Resume(f.Context(), handle, redlock.WithTTL(2*time.Second))
-		f.wantErr(err)
+		f.WantErr(err)
 		time.Sleep(5 * time.Second)
-		f.wantHeld(l) // it is renewed
-		b.cut(0, 1, 2, 3, 4)
-		f.wantErr(f.tryLock(c, "k"), redlock.ErrHeld)
+		f.WantHeld(l) // it is renewed
+		b.Cut(0, 1, 2, 3, 4)
+		f.WantErr(f.TryLock(c, "k"), redlock.ErrHeld)
 		time.Sleep(2 * time.Second)
-		f.wantErr(f.tryLock(c, "k"))
+		f.WantErr(f.TryLock(c, "k"))
 	})
 }
 
@@ -70,117 +61,117 @@ func TestResumeWithShorterTTLExpiresSooner(t *testing.T) {
 // TTL. The release must be retried on that node for as long.
 func TestResumeWithShorterTTLRetriesReleaseForOldTTL(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
 		long := redlock.Config{MaxTTL: 30 * time.Second}
-		a, b := f.user(long), f.user(long)
-		handle := f.detach(f.mustLock(a, "k", redlock.WithTTL(30*time.Second)))
-		f.nodes[4].Faults().Partition(true)
+		a, b := f.User(long), f.User(long)
+		handle := f.Detach(f.MustLock(a, "k", redlock.WithTTL(30*time.Second)))
+		f.Nodes[4].Faults().Partition(true)
 		for range 2 { // the old TTL survives a second handover
 			l, err := b.Resume(f.Context(), handle, redlock.WithTTL(time.Second))
-			f.wantErr(err)
-			handle = f.detach(l)
+			f.WantErr(err)
+			handle = f.Detach(l)
 		}
 		l, err := b.Resume(f.Context(), handle, redlock.WithTTL(time.Second))
-		f.wantErr(err)
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(err)
+		f.WantErr(l.Unlock(f.Context()))
 		time.Sleep(10 * time.Second) // longer than the new TTL, shorter than the old
-		if text, ok := f.nodes[4].Get("k"); !ok {
+		if text, ok := f.Nodes[4].Get("k"); !ok {
 			t.Fatalf("the key on the partitioned node is %q, want it to exist", text)
 		}
-		f.nodes[4].Faults().Partition(false)
+		f.Nodes[4].Faults().Partition(false)
 		time.Sleep(5 * time.Second)
-		f.wantKeys("k", 0)
+		f.WantKeys("k", 0)
 	})
 }
 
 func TestHandoverLeavesNoGap(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		delayReplies(2*time.Millisecond, f.nodes...)
-		a, b, other := f.user(redlock.Config{}), f.user(redlock.Config{}), f.user(redlock.Config{})
-		la := f.mustLock(a, "k")
-		stop := f.contend(other, "k")
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		fixture.DelayReplies(2*time.Millisecond, f.Nodes...)
+		a, b, other := f.User(redlock.Config{}), f.User(redlock.Config{}), f.User(redlock.Config{})
+		la := f.MustLock(a, "k")
+		stop := contendFor(f, other, "k")
 		time.Sleep(time.Second)
-		handle := f.detach(la)
+		handle := f.Detach(la)
 		if err := context.Cause(la.Context()); err == nil || la.Remaining() > 0 {
 			f.Errorf("the detached lock has %v remaining and cause %v, want no time and a cause",
 				la.Remaining(), err)
 		}
 		time.Sleep(5 * time.Second) // a graceful restart
 		lb, err := b.Resume(f.Context(), handle)
-		f.wantErr(err)
+		f.WantErr(err)
 		if lb.Token() != la.Token() || lb.Name() != "k" {
 			f.Errorf("resumed as %q with token %d, want k, %d", lb.Name(), lb.Token(), la.Token())
 		}
 		time.Sleep(long.Size(time.Minute, 6*time.Second)) // it is renewed
-		f.wantHeld(lb)
+		f.WantHeld(lb)
 		if wins := stop(); wins > 0 {
 			f.Errorf("another client won %d times during the handover", wins)
 		}
-		f.wantErr(lb.Unlock(f.Context()))
-		f.wantErr(f.tryLock(other, "k"))
+		f.WantErr(lb.Unlock(f.Context()))
+		f.WantErr(f.TryLock(other, "k"))
 	})
 }
 
 func TestADetachedLockTouchesNothing(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		la := f.mustLock(a, "k")
-		handle := f.detach(la)
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+		la := f.MustLock(a, "k")
+		handle := f.Detach(la)
 		dead := func() {
 			f.Helper()
-			before := fmt.Sprint(f.keysOf("k"))
-			f.wantErr(la.Unlock(f.Context()), redlock.ErrNotHeld)
-			f.wantErr(la.Extend(f.Context()), redlock.ErrNotHeld)
+			before := fmt.Sprint(f.KeysOf("k"))
+			f.WantErr(la.Unlock(f.Context()), redlock.ErrNotHeld)
+			f.WantErr(la.Extend(f.Context()), redlock.ErrNotHeld)
 			_, err := la.Detach()
-			f.wantErr(err, redlock.ErrNotHeld)
+			f.WantErr(err, redlock.ErrNotHeld)
 			select {
 			case <-la.Lost():
 				f.Error("Lost is closed: it was handed over, not lost")
 			default:
 			}
 			synctest.Wait()
-			if after := fmt.Sprint(f.keysOf("k")); after != before {
+			if after := fmt.Sprint(f.KeysOf("k")); after != before {
 				f.Errorf("keys %s, want %s as before", after, before)
 			}
 		}
 		dead()
 		lb, err := b.Resume(f.Context(), handle)
-		f.wantErr(err)
+		f.WantErr(err)
 		synctest.Wait()
 		dead()
-		f.wantErr(a.Close()) // holds nothing, so releases nothing
+		f.WantErr(a.Close()) // holds nothing, so releases nothing
 		synctest.Wait()
-		f.wantKeys("k", 3)
+		f.WantKeys("k", 3)
 		time.Sleep(time.Minute)
-		f.wantHeld(lb)
+		f.WantHeld(lb)
 	})
 }
 
 // Replies to a renewal that arrive after Detach change nothing.
 func TestRenewalInFlightAtDetach(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		la := f.mustLock(a, "k", redlock.WithoutRenewal())
-		f.nodes[0].Delete("k")
-		delayReplies(100*time.Millisecond, f.nodes...)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+		la := f.MustLock(a, "k", redlock.WithoutRenewal())
+		f.Nodes[0].Delete("k")
+		fixture.DelayReplies(100*time.Millisecond, f.Nodes...)
 		result := make(chan error)
 		go func() { result <- la.Extend(f.Context()) }()
 		time.Sleep(50 * time.Millisecond)
-		handle := f.detach(la)
-		f.wantErr(<-result, redlock.ErrNotHeld)
+		handle := f.Detach(la)
+		f.WantErr(<-result, redlock.ErrNotHeld)
 		lb, err := b.Resume(f.Context(), handle)
-		f.wantErr(err)
+		f.WantErr(err)
 		time.Sleep(time.Minute)
-		f.wantHeld(lb)
-		if token, _ := f.nodes[0].Get("k"); token == "" {
+		f.WantHeld(lb)
+		if token, _ := f.Nodes[0].Get("k"); token == "" {
 			f.Error("the resuming client did not repair the missing key")
 		}
-		f.wantErr(lb.Unlock(f.Context()))
+		f.WantErr(lb.Unlock(f.Context()))
 		synctest.Wait()
-		f.wantKeys("k", 0)
+		f.WantKeys("k", 0)
 	})
 }
 
@@ -191,20 +182,20 @@ func TestConcurrentResume(t *testing.T) {
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3+int(seed%3), func(f *fixture) {
-				la := f.mustLock(f.user(redlock.Config{}), "k")
-				handle := f.detach(la)
-				for i, n := range f.nodes {
+			fixture.InBubble(t, 3+int(seed%3), func(f *fixture.Fake) {
+				la := f.MustLock(f.User(redlock.Config{}), "k")
+				handle := f.Detach(la)
+				for i, n := range f.Nodes {
 					n.Faults().DelayRequests(fakenode.Jitter(seed*10+uint64(i), 0, 20*time.Millisecond))
 					n.Faults().DelayReplies(fakenode.Jitter(seed*10+5+uint64(i), 0, 20*time.Millisecond))
-					if seed%2 == 0 && i == int(seed/2)%len(f.nodes) {
+					if seed%2 == 0 && i == int(seed/2)%len(f.Nodes) {
 						n.Faults().LoseReplies(fakenode.Next(2))
 					}
 				}
 				locks := make([]*redlock.Lock, 3)
 				var all sync.WaitGroup
 				for i := range locks {
-					u := f.user(redlock.Config{})
+					u := f.User(redlock.Config{})
 					all.Go(func() {
 						for range 3 { // as a supervisor would
 							if l, err := u.Resume(f.Context(), handle); err == nil {
@@ -237,10 +228,10 @@ func TestConcurrentResume(t *testing.T) {
 
 func TestHandlesThatCannotBeResumed(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a, other := f.user(redlock.Config{}), f.user(redlock.Config{Prefix: "x:"})
-		handle := f.detach(f.mustLock(a, "k"))
-		before := fmt.Sprint(f.keysOf("k"))
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a, other := f.User(redlock.Config{}), f.User(redlock.Config{Prefix: "x:"})
+		handle := f.Detach(f.MustLock(a, "k"))
+		before := fmt.Sprint(f.KeysOf("k"))
 		payload := func(text string) string {
 			return fmt.Sprintf("qlh1.%s.%08x", base64.RawURLEncoding.EncodeToString([]byte(text)),
 				crc32.ChecksumIEEE([]byte(text)))
@@ -258,53 +249,53 @@ func TestHandlesThatCannotBeResumed(t *testing.T) {
 			"a wrong type":     payload(`{"n":"aw==","o":1}`),
 		} {
 			_, err := a.Resume(f.Context(), text)
-			f.wantErr(err, redlock.ErrInvalid)
+			f.WantErr(err, redlock.ErrInvalid)
 			if len(fmt.Sprint(err)) > 500 {
 				f.Errorf("%s: an error of %d bytes", name, len(err.Error()))
 			}
 		}
 		_, err := other.Resume(f.Context(), handle)
-		f.wantErr(err, redlock.ErrInvalid)
+		f.WantErr(err, redlock.ErrInvalid)
 		if text := fmt.Sprint(err); !strings.Contains(text, `Prefix ""`) ||
 			!strings.Contains(text, `"x:"`) {
 			f.Errorf("another prefix: %v, want both named", err)
 		}
 		_, err = a.Resume(f.Context(), handle, redlock.WithTTL(time.Hour))
-		f.wantErr(err, redlock.ErrInvalid)
-		if after := fmt.Sprint(f.keysOf("k")); after != before {
+		f.WantErr(err, redlock.ErrInvalid)
+		if after := fmt.Sprint(f.KeysOf("k")); after != before {
 			f.Errorf("keys %s, want %s as before", after, before)
 		}
 		l, err := a.Resume(f.Context(), handle)
-		f.wantErr(err)
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(err)
+		f.WantErr(l.Unlock(f.Context()))
 		_, err = a.Resume(f.Context(), handle)
-		f.wantErr(err, redlock.ErrLost)
+		f.WantErr(err, redlock.ErrLost)
 		a.Close()
 		_, err = a.Resume(f.Context(), handle)
-		f.wantErr(err, redlock.ErrClosed)
+		f.WantErr(err, redlock.ErrClosed)
 	})
 }
 
 // A failed Resume restores the owner tokens that it has replaced.
 func TestResumeWithoutAQuorumCanBeRepeated(t *testing.T) {
 	t.Parallel()
-	for name, fault := range map[string]func(f *fixture, b *user) (end func()){
-		"nodes cut off": func(_ *fixture, b *user) func() {
-			b.cut(0, 1, 2)
-			return func() { b.heal(0, 1, 2) }
+	for name, fault := range map[string]func(f *fixture.Fake, b *fixture.User) (end func()){
+		"nodes cut off": func(_ *fixture.Fake, b *fixture.User) func() {
+			b.Cut(0, 1, 2)
+			return func() { b.Heal(0, 1, 2) }
 		},
-		"replies lost": func(f *fixture, _ *user) func() {
-			for _, n := range f.nodes[:3] {
+		"replies lost": func(f *fixture.Fake, _ *fixture.User) func() {
+			for _, n := range f.Nodes[:3] {
 				n.Faults().LoseReplies(fakenode.Next(1))
 			}
 			return func() {}
 		},
-		"nodes down": func(f *fixture, _ *user) func() {
-			for _, n := range f.nodes[:3] {
+		"nodes down": func(f *fixture.Fake, _ *fixture.User) func() {
+			for _, n := range f.Nodes[:3] {
 				n.Faults().Down(true)
 			}
 			return func() {
-				for _, n := range f.nodes[:3] {
+				for _, n := range f.Nodes[:3] {
 					n.Faults().Down(false)
 				}
 			}
@@ -312,24 +303,24 @@ func TestResumeWithoutAQuorumCanBeRepeated(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(f *fixture) {
-				a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-				f.warmUp(b)
-				la := f.mustLock(a, "k")
-				handle := f.detach(la)
+			fixture.InBubble(t, 5, func(f *fixture.Fake) {
+				a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+				f.WarmUp(b)
+				la := f.MustLock(a, "k")
+				handle := f.Detach(la)
 				end := fault(f, b)
 				_, err := b.Resume(f.Context(), handle)
-				f.wantErr(err, redlock.ErrNoQuorum)
+				f.WantErr(err, redlock.ErrNoQuorum)
 				end()
 				time.Sleep(2 * time.Second) // until the failed nodes are retried
 				l, err := b.Resume(f.Context(), handle)
-				f.wantErr(err)
+				f.WantErr(err)
 				if l.Token() != la.Token() {
 					f.Errorf("token %d, want %d", l.Token(), la.Token())
 				}
 				time.Sleep(time.Minute)
-				f.wantHeld(l)
-				f.wantKeys("k", 5)
+				f.WantHeld(l)
+				f.WantKeys("k", 5)
 			})
 		})
 	}
@@ -337,38 +328,38 @@ func TestResumeWithoutAQuorumCanBeRepeated(t *testing.T) {
 
 func TestResumeWithANodeDown(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		handle := f.detach(f.mustLock(a, "k"))
-		f.nodes[1].Faults().Down(true)
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+		handle := f.Detach(f.MustLock(a, "k"))
+		f.Nodes[1].Faults().Down(true)
 		l, err := b.Resume(f.Context(), handle)
-		f.wantErr(err)
+		f.WantErr(err)
 		time.Sleep(time.Second)
-		f.nodes[1].Faults().Down(false) // has the old key until it expires
+		f.Nodes[1].Faults().Down(false) // has the old key until it expires
 		time.Sleep(time.Minute)
-		f.wantHeld(l)
-		f.wantKeys("k", 3)
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantHeld(l)
+		f.WantKeys("k", 3)
+		f.WantErr(l.Unlock(f.Context()))
 		synctest.Wait()
-		f.wantKeys("k", 0)
+		f.WantKeys("k", 0)
 	})
 }
 
 // If a node did not get the new owner token, its key with the old token is deleted.
 func TestNothingOfTheDetachedLockStays(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		handle := f.detach(f.mustLock(a, "k"))
-		f.nodes[1].Faults().Down(true)
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+		handle := f.Detach(f.MustLock(a, "k"))
+		f.Nodes[1].Faults().Down(true)
 		l, err := b.Resume(f.Context(), handle)
-		f.wantErr(err)
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(err)
+		f.WantErr(l.Unlock(f.Context()))
 		time.Sleep(time.Second)
-		f.wantKeys("k", 1)
-		f.nodes[1].Faults().Down(false)
+		f.WantKeys("k", 1)
+		f.Nodes[1].Faults().Down(false)
 		time.Sleep(2 * time.Second)
-		f.wantKeys("k", 0)
+		f.WantKeys("k", 0)
 	})
 }
 
@@ -376,18 +367,18 @@ func TestNothingOfTheDetachedLockStays(t *testing.T) {
 // data must be quarantined for that long.
 func TestResumeStoresItsMaxTTL(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		x, y := f.user(redlock.Config{}), f.user(redlock.Config{TTL: time.Minute})
-		handle := f.detach(f.mustLock(x, "k"))
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		x, y := f.User(redlock.Config{}), f.User(redlock.Config{TTL: time.Minute})
+		handle := f.Detach(f.MustLock(x, "k"))
 		l, err := y.Resume(f.Context(), handle)
-		f.wantErr(err)
+		f.WantErr(err)
 		synctest.Wait()
-		for _, n := range f.nodes[:3] {
+		for _, n := range f.Nodes[:3] {
 			n.RestartEmpty()
 		}
 		for range 18 { // the next renewal is after 20 s
 			time.Sleep(time.Second)
-			if err := f.tryLock(x, "k"); err == nil && l.Remaining() > 0 {
+			if err := f.TryLock(x, "k"); err == nil && l.Remaining() > 0 {
 				f.Fatalf("another client has the lock, and the resumed lock is valid for another"+
 					" %v", l.Remaining())
 			}
@@ -442,12 +433,12 @@ func TestResumeByClientsInAnotherOrder(t *testing.T) {
 // A key on a node that may not vote does not count for Resume either.
 func TestKeyWithoutAVoteDoesNotCount(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		f.admitAll()
-		a, b := f.process(redlock.Config{}), f.process(redlock.Config{})
-		l := f.mustLock(&a.user, "k", redlock.WithoutRenewal())
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		f.AdmitAll()
+		a, b := f.Process(redlock.Config{}), f.Process(redlock.Config{})
+		l := f.MustLock(&a.User, "k", redlock.WithoutRenewal())
 		synctest.Wait()
-		n := f.nodes[2]
+		n := f.Nodes[2]
 		n.Delete("k")
 		n.Refuse("BUSY a slow script", "release")
 		n.OnExec(func(script string, _ []string) {
@@ -456,27 +447,27 @@ func TestKeyWithoutAVoteDoesNotCount(t *testing.T) {
 				n.StepClock(time.Hour)
 			}
 		})
-		f.wantErr(l.Extend(f.Context()))
+		f.WantErr(l.Extend(f.Context()))
 		synctest.Wait()
 		if _, there := n.Get("k"); !there {
 			t.Fatal("want the key of the void repair")
 		}
-		handle := f.detach(l)
-		b.cut(0)
+		handle := f.Detach(l)
+		b.Cut(0)
 		_, err := b.Resume(f.Context(), handle)
-		f.wantErr(err, redlock.ErrNoQuorum) // one vote, and one key that does not count
-		b.heal(0)
+		f.WantErr(err, redlock.ErrNoQuorum) // one vote, and one key that does not count
+		b.Heal(0)
 		time.Sleep(time.Second)
 		resumed, err := b.Resume(f.Context(), handle)
-		f.wantErr(err)
-		f.wantHeld(resumed)
+		f.WantErr(err)
+		f.WantHeld(resumed)
 		if resumed.Token() != l.Token() {
 			t.Errorf("token %d, was %d", resumed.Token(), l.Token())
 		}
 		n.Refuse("")
-		f.wantErr(resumed.Unlock(f.Context()))
+		f.WantErr(resumed.Unlock(f.Context()))
 		time.Sleep(2 * time.Second)
-		f.wantKeys("k", 0)
+		f.WantKeys("k", 0)
 	})
 }
 
@@ -485,21 +476,21 @@ func TestResumeTwice(t *testing.T) {
 	t.Parallel()
 	t.Run("concurrently: one holder", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			f.admitAll()
-			a := f.process(redlock.Config{})
-			la := f.mustLock(&a.user, "k")
+		fixture.InBubble(t, 5, func(f *fixture.Fake) {
+			f.AdmitAll()
+			a := f.Process(redlock.Config{})
+			la := f.MustLock(&a.User, "k")
 			handle, err := la.Detach()
 			if err != nil {
 				f.Fatal(err)
 			}
-			for i, n := range f.nodes {
+			for i, n := range f.Nodes {
 				n.Faults().DelayRequests(fakenode.Jitter(uint64(i), 0, 5*time.Millisecond))
 			}
 			locks := make([]*redlock.Lock, 4)
 			var all sync.WaitGroup
 			for i := range locks {
-				p := f.process(redlock.Config{})
+				p := f.Process(redlock.Config{})
 				all.Go(func() { locks[i], _ = p.Resume(f.Context(), handle) })
 			}
 			all.Wait()
@@ -519,60 +510,61 @@ func TestResumeTwice(t *testing.T) {
 	})
 	t.Run("in sequence: the second fails", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			f.admitAll()
-			a, b, c := f.process(redlock.Config{}), f.process(redlock.Config{}), f.process(redlock.Config{})
-			handle, err := f.mustLock(&a.user, "k").Detach()
+		fixture.InBubble(t, 5, func(f *fixture.Fake) {
+			f.AdmitAll()
+			a, b, c := f.Process(redlock.Config{}), f.Process(redlock.Config{}),
+				f.Process(redlock.Config{})
+			handle, err := f.MustLock(&a.User, "k").Detach()
 			if err != nil {
 				f.Fatal(err)
 			}
 			lb, err := b.Resume(f.Context(), handle)
-			f.wantErr(err)
+			f.WantErr(err)
 			_, err = c.Resume(f.Context(), handle)
-			f.wantErr(err, redlock.ErrLost, redlock.ErrHeld)
+			f.WantErr(err, redlock.ErrLost, redlock.ErrHeld)
 			time.Sleep(time.Minute)
-			f.wantHeld(lb)
+			f.WantHeld(lb)
 			_, err = a.Resume(f.Context(), handle)
-			f.wantErr(err, redlock.ErrLost, redlock.ErrHeld)
-			f.wantErr(lb.Unlock(f.Context()))
+			f.WantErr(err, redlock.ErrLost, redlock.ErrHeld)
+			f.WantErr(lb.Unlock(f.Context()))
 			_, err = c.Resume(f.Context(), handle)
-			f.wantErr(err, redlock.ErrLost)
+			f.WantErr(err, redlock.ErrLost)
 		})
 	})
 	t.Run("damaged handles", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(f *fixture) {
-			f.admitAll()
-			a := f.process(redlock.Config{})
-			handle, err := f.mustLock(&a.user, "k").Detach()
+		fixture.InBubble(t, 3, func(f *fixture.Fake) {
+			f.AdmitAll()
+			a := f.Process(redlock.Config{})
+			handle, err := f.MustLock(&a.User, "k").Detach()
 			if err != nil {
 				f.Fatal(err)
 			}
 			for cut := range len(handle) {
 				_, err := a.Resume(f.Context(), handle[:cut])
-				f.wantErr(err, redlock.ErrInvalid)
+				f.WantErr(err, redlock.ErrInvalid)
 			}
 			for i := range len(handle) {
 				altered := handle[:i] + string(handle[i]^1) + handle[i+1:]
 				_, err := a.Resume(f.Context(), altered)
-				f.wantErr(err, redlock.ErrInvalid)
+				f.WantErr(err, redlock.ErrInvalid)
 			}
 			_, err = a.Resume(f.Context(), handle)
-			f.wantErr(err)
+			f.WantErr(err)
 		})
 	})
 	t.Run("a handle whose lock has ended", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(f *fixture) {
-			f.admitAll()
-			a := f.process(redlock.Config{})
-			handle, err := f.mustLock(&a.user, "k").Detach()
+		fixture.InBubble(t, 3, func(f *fixture.Fake) {
+			f.AdmitAll()
+			a := f.Process(redlock.Config{})
+			handle, err := f.MustLock(&a.User, "k").Detach()
 			if err != nil {
 				f.Fatal(err)
 			}
 			time.Sleep(11 * time.Second)
 			_, err = a.Resume(f.Context(), handle)
-			f.wantErr(err, redlock.ErrLost)
+			f.WantErr(err, redlock.ErrLost)
 		})
 	})
 }

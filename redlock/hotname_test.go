@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -19,13 +20,13 @@ import (
 const hotTrip = 100 * time.Millisecond
 
 // onDistantNodes runs a test with a client whose three nodes are hotTrip away.
-func onDistantNodes(t *testing.T, test func(f *fixture, p *process)) {
+func onDistantNodes(t *testing.T, test func(f *fixture.Fake, p *fixture.Process)) {
 	t.Helper()
-	inBubble(t, 3, func(f *fixture) {
-		f.admitAll()
-		p := f.process(redlock.Config{Identity: "web"})
-		delayReplies(hotTrip, f.nodes...)
-		f.warmUp(&p.user)
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		f.AdmitAll()
+		p := f.Process(redlock.Config{Identity: "web"})
+		fixture.DelayReplies(hotTrip, f.Nodes...)
+		f.WarmUp(&p.User)
 		time.Sleep(time.Second)
 		test(f, p)
 	})
@@ -45,28 +46,30 @@ func callEvery(interval time.Duration, n int, call func(i int) error) []error {
 
 func TestFrequentCallsDoNotEndAHeldLock(t *testing.T) {
 	t.Parallel()
-	for name, call := range map[string]func(*fixture, *process, *redlock.Lock) error{
-		"TryLock": func(f *fixture, p *process, _ *redlock.Lock) error {
-			if err := f.tryLock(&p.user, "k"); !errors.Is(err, redlock.ErrHeld) {
+	for name, call := range map[string]func(*fixture.Fake, *fixture.Process, *redlock.Lock) error{
+		"TryLock": func(f *fixture.Fake, p *fixture.Process, _ *redlock.Lock) error {
+			if err := f.TryLock(&p.User, "k"); !errors.Is(err, redlock.ErrHeld) {
 				return fmt.Errorf("got %v, want ErrHeld", err)
 			}
 			return nil
 		},
-		"Extend": func(f *fixture, _ *process, l *redlock.Lock) error { return l.Extend(f.Context()) },
-		"Inspect": func(f *fixture, p *process, _ *redlock.Lock) error {
+		"Extend": func(f *fixture.Fake, _ *fixture.Process, l *redlock.Lock) error {
+			return l.Extend(f.Context())
+		},
+		"Inspect": func(f *fixture.Fake, p *fixture.Process, _ *redlock.Lock) error {
 			_, err := p.Inspect(f.Context(), "k")
 			return err
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			onDistantNodes(t, func(f *fixture, p *process) {
-				l := f.mustLock(&p.user, "k")
+			onDistantNodes(t, func(f *fixture.Fake, p *fixture.Process) {
+				l := f.MustLock(&p.User, "k")
 				for i, err := range callEvery(hotTrip/3, 400, func(int) error { return call(f, p, l) }) {
 					if err != nil {
 						f.Fatalf("call %d: %v", i, err)
 					}
 				}
-				f.wantHeld(l)
+				f.WantHeld(l)
 			})
 		})
 	}
@@ -74,20 +77,20 @@ func TestFrequentCallsDoNotEndAHeldLock(t *testing.T) {
 
 func TestAWinAnswersTheWaitingTries(t *testing.T) {
 	t.Parallel()
-	onDistantNodes(t, func(f *fixture, p *process) {
-		began, rounds := time.Now(), p.events.rounds()
-		errs := callEvery(time.Millisecond, 10, func(int) error { return f.tryLock(&p.user, "k") })
-		f.wantTook(began, hotTrip, hotTrip*3/2)
-		f.wantErr(errs[0])
+	onDistantNodes(t, func(f *fixture.Fake, p *fixture.Process) {
+		began, rounds := time.Now(), p.Events.Rounds()
+		errs := callEvery(time.Millisecond, 10, func(int) error { return f.TryLock(&p.User, "k") })
+		f.WantTook(began, hotTrip, hotTrip*3/2)
+		f.WantErr(errs[0])
 		for _, err := range errs[1:] {
-			f.wantErr(err, redlock.ErrHeld)
-			round := f.roundError(err)
+			f.WantErr(err, redlock.ErrHeld)
+			round := f.RoundError(err)
 			if round.Holder != "web" || round.Remaining <= 0 {
 				f.Errorf("got %v, want the holder web and its remaining time", err)
 			}
 			round.Holder = "" // each call has its own error
 		}
-		if got := p.events.rounds() - rounds; got != len(errs) {
+		if got := p.Events.Rounds() - rounds; got != len(errs) {
 			f.Errorf("the Observer got %d rounds, want %d", got, len(errs))
 		}
 	})
@@ -95,35 +98,35 @@ func TestAWinAnswersTheWaitingTries(t *testing.T) {
 
 func TestARefusalDoesNotAnswerALaterTry(t *testing.T) {
 	t.Parallel()
-	onDistantNodes(t, func(f *fixture, p *process) {
-		f.setKey("k", "other", hotTrip/4)
-		errs := callEvery(hotTrip/2, 2, func(int) error { return f.tryLock(&p.user, "k") })
-		f.wantErr(errs[0], redlock.ErrHeld)
-		f.wantErr(errs[1])
+	onDistantNodes(t, func(f *fixture.Fake, p *fixture.Process) {
+		f.SetKey("k", "other", hotTrip/4)
+		errs := callEvery(hotTrip/2, 2, func(int) error { return f.TryLock(&p.User, "k") })
+		f.WantErr(errs[0], redlock.ErrHeld)
+		f.WantErr(errs[1])
 	})
 }
 
 // A call that cannot win neither answers nor starves the one that can.
 func TestAPatientTryWinsAmongHopelessOnes(t *testing.T) {
 	t.Parallel()
-	for name, hopeless := range map[string]func(*fixture, *process) error{
-		"short deadline": func(f *fixture, p *process) error {
-			_, err := p.TryLock(f.withTimeout(hotTrip/2), "k")
+	for name, hopeless := range map[string]func(*fixture.Fake, *fixture.Process) error{
+		"short deadline": func(f *fixture.Fake, p *fixture.Process) error {
+			_, err := p.TryLock(f.WithTimeout(hotTrip/2), "k")
 			return err
 		},
-		"short TTL": func(f *fixture, p *process) error {
-			return f.tryLock(&p.user, "k", redlock.WithTTL(hotTrip))
+		"short TTL": func(f *fixture.Fake, p *fixture.Process) error {
+			return f.TryLock(&p.User, "k", redlock.WithTTL(hotTrip))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			onDistantNodes(t, func(f *fixture, p *process) {
+			onDistantNodes(t, func(f *fixture.Fake, p *fixture.Process) {
 				errs := callEvery(hotTrip/9, 600, func(i int) error {
 					if i == 1 {
-						return f.tryLock(&p.user, "k")
+						return f.TryLock(&p.User, "k")
 					}
 					return hopeless(f, p)
 				})
-				f.wantErr(errs[1])
+				f.WantErr(errs[1])
 			})
 		})
 	}
@@ -131,35 +134,35 @@ func TestAPatientTryWinsAmongHopelessOnes(t *testing.T) {
 
 func TestAWaitingTryKeepsItsOwnTimeLimit(t *testing.T) {
 	t.Parallel()
-	onDistantNodes(t, func(f *fixture, p *process) {
-		freeze(2*time.Second, f.nodes...)
+	onDistantNodes(t, func(f *fixture.Fake, p *fixture.Process) {
+		fixture.Freeze(2*time.Second, f.Nodes...)
 		errs := callEvery(time.Millisecond, 2, func(i int) error {
 			if i == 0 {
-				return f.tryLock(&p.user, "k")
+				return f.TryLock(&p.User, "k")
 			}
-			defer f.wantTook(time.Now(), 0, time.Second/2)
-			return f.tryLock(&p.user, "k", redlock.WithTTL(time.Second))
+			defer f.WantTook(time.Now(), 0, time.Second/2)
+			return f.TryLock(&p.User, "k", redlock.WithTTL(time.Second))
 		})
-		f.wantErr(errs[0])
-		f.wantErr(errs[1], redlock.ErrNoQuorum)
+		f.WantErr(errs[0])
+		f.WantErr(errs[1], redlock.ErrNoQuorum)
 	})
 }
 
 func TestCloseEndsTheWaitingTries(t *testing.T) {
 	t.Parallel()
-	onDistantNodes(t, func(f *fixture, p *process) {
+	onDistantNodes(t, func(f *fixture.Fake, p *fixture.Process) {
 		time.AfterFunc(hotTrip/2, func() { _ = p.Close() })
-		try := func(int) error { return f.tryLock(&p.user, "k") }
+		try := func(int) error { return f.TryLock(&p.User, "k") }
 		for _, err := range callEvery(time.Millisecond, 10, try) {
-			f.wantErr(err, redlock.ErrClosed)
+			f.WantErr(err, redlock.ErrClosed)
 		}
 	})
 }
 
 func TestAnInspectDoesNotOvertakeARelease(t *testing.T) {
 	t.Parallel()
-	onDistantNodes(t, func(f *fixture, p *process) {
-		l := f.mustLock(&p.user, "k")
+	onDistantNodes(t, func(f *fixture.Fake, p *fixture.Process) {
+		l := f.MustLock(&p.User, "k")
 		holders := make([]string, 5)
 		errs := callEvery(time.Millisecond, len(holders), func(i int) error {
 			if i == 3 {
@@ -169,7 +172,7 @@ func TestAnInspectDoesNotOvertakeARelease(t *testing.T) {
 			holders[i] = s.Holder
 			return err
 		})
-		f.wantErr(errors.Join(errs...))
+		f.WantErr(errors.Join(errs...))
 		if want := []string{"web", "web", "web", "", ""}; !slices.Equal(holders, want) {
 			f.Errorf("got the holders %q, want %q", holders, want)
 		}
@@ -178,12 +181,12 @@ func TestAnInspectDoesNotOvertakeARelease(t *testing.T) {
 
 func TestAnOverloadedNameStaysInUse(t *testing.T) {
 	t.Parallel()
-	onDistantNodes(t, func(f *fixture, p *process) {
+	onDistantNodes(t, func(f *fixture.Fake, p *fixture.Process) {
 		const calls = 1000
 		var lateWins atomic.Int32
 		requests := make([]func() context.Context, calls/2) // each makes two calls
 		for i := range requests {
-			requests[i] = sync.OnceValue(func() context.Context { return f.withTimeout(time.Second) })
+			requests[i] = sync.OnceValue(func() context.Context { return f.WithTimeout(time.Second) })
 		}
 		errs := callEvery(hotTrip/7, calls, func(i int) error {
 			l, err := p.Lock(requests[i/2](), "k")
@@ -200,7 +203,7 @@ func TestAnOverloadedNameStaysInUse(t *testing.T) {
 		}
 		for _, err := range errs {
 			if err != nil {
-				f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+				f.WantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 			}
 		}
 	})
@@ -208,34 +211,34 @@ func TestAnOverloadedNameStaysInUse(t *testing.T) {
 
 func TestAWaitThatEndsBehindAWinDoesNotBlameTheNodes(t *testing.T) {
 	t.Parallel()
-	onDistantNodes(t, func(f *fixture, p *process) {
+	onDistantNodes(t, func(f *fixture.Fake, p *fixture.Process) {
 		errs := callEvery(time.Millisecond, 3, func(int) error {
-			_, err := p.Lock(f.withTimeout(hotTrip*3/2), "k")
+			_, err := p.Lock(f.WithTimeout(hotTrip*3/2), "k")
 			return err
 		})
-		f.wantErr(errs[0])
+		f.WantErr(errs[0])
 		for _, err := range errs[1:] {
-			f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+			f.WantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 		}
 	})
 }
 
 func TestWaitsThatTimeOutTogetherAreNoOverload(t *testing.T) {
 	t.Parallel()
-	onDistantNodes(t, func(f *fixture, p *process) {
-		f.setKey("k", "other", 5*time.Second)
+	onDistantNodes(t, func(f *fixture.Fake, p *fixture.Process) {
+		f.SetKey("k", "other", 5*time.Second)
 		tokens := make([]uint64, 7)
 		errs := callEvery(time.Millisecond, len(tokens), func(i int) error {
 			ctx := f.Context()
 			if i < 3 {
-				ctx = f.withTimeout(time.Second)
+				ctx = f.WithTimeout(time.Second)
 			}
 			return p.Do(ctx, "k", func(_ context.Context, l *redlock.Lock) error {
 				tokens[i] = l.Token()
 				return nil
 			})
 		})
-		f.wantErr(errors.Join(errs[3:]...))
+		f.WantErr(errors.Join(errs[3:]...))
 		if !slices.IsSorted(tokens) {
 			f.Errorf("got the fencing tokens %v, want them in the order of the calls", tokens)
 		}
@@ -244,32 +247,33 @@ func TestWaitsThatTimeOutTogetherAreNoOverload(t *testing.T) {
 
 func TestAReleasedWinDoesNotHideSilentNodes(t *testing.T) {
 	t.Parallel()
-	onDistantNodes(t, func(f *fixture, p *process) {
-		time.AfterFunc(hotTrip/2, func() { freeze(2200*time.Millisecond, f.nodes...) })
+	onDistantNodes(t, func(f *fixture.Fake, p *fixture.Process) {
+		time.AfterFunc(hotTrip/2, func() { fixture.Freeze(2200*time.Millisecond, f.Nodes...) })
 		errs := callEvery(time.Millisecond, 2, func(int) error {
-			return p.Do(f.withTimeout(2*time.Second), "k", workFor(0))
+			return p.Do(f.WithTimeout(2*time.Second), "k", fixture.WorkFor(0))
 		})
-		f.wantErr(errs[1], redlock.ErrNoQuorum, context.DeadlineExceeded)
+		f.WantErr(errs[1], redlock.ErrNoQuorum, context.DeadlineExceeded)
 	})
 }
 
 // The first call gives up just before its dead connection is noticed and replaced.
 func TestWaitingTriesOutlastADeadConnection(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(f *fixture) {
-		link := f.nodes[0].Link()
-		cfg := redlock.Config{DisableRestartGuard: true, Logger: new(logBuffer).logger()}
-		u := &user{Client: openOn(f.T, cfg, []redisnode.Node{connectingNode{link}}, &machine{})}
-		f.warmUp(u)
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
+		link := f.Nodes[0].Link()
+		cfg := redlock.Config{DisableRestartGuard: true, Logger: new(fixture.LogBuffer).Logger()}
+		u := &fixture.User{
+			Client: fixture.OpenOn(f.T, cfg, []redisnode.Node{connectingNode{link}}, &fixture.Machine{})}
+		f.WarmUp(u)
 		link.Faults().LoseRequests(fakenode.Next(1))
 		errs := callEvery(time.Millisecond, 3, func(i int) error {
 			if i > 0 {
-				return f.tryLock(u, "k")
+				return f.TryLock(u, "k")
 			}
-			_, err := u.TryLock(f.withTimeout(defaultTimeout*9/10), "k")
+			_, err := u.TryLock(f.WithTimeout(fixture.DefaultTimeout*9/10), "k")
 			return err
 		})
-		f.wantErr(errs[1], redlock.ErrHeld)
-		f.wantErr(errs[2])
+		f.WantErr(errs[1], redlock.ErrHeld)
+		f.WantErr(errs[2])
 	})
 }

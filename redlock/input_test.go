@@ -9,20 +9,21 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // Each ErrInvalid message names the package, the call and the word "invalid", exactly once.
 func TestInvalidArgumentErrorsShareAFormat(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		l := f.mustLock(u, "held")
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		l := f.MustLock(u, "held")
 		var nilCtx context.Context
 		_, noContext := u.Lock(nilCtx, "a")
 		_, noName := u.TryLock(f.Context(), "")
 		_, badHandle := u.Resume(f.Context(), "x")
-		handle, _ := f.mustLock(u, "detached").Detach()
+		handle, _ := f.MustLock(u, "detached").Detach()
 		_, resumed := u.Resume(f.Context(), handle, redlock.WithTTL(0))
 		_, noTTL := u.Lock(f.Context(), "invoices", redlock.WithTTL(0))
 		_, longName := u.TryLock(f.Context(), strings.Repeat("n", 10<<10), redlock.WithTTL(0))
@@ -40,7 +41,7 @@ func TestInvalidArgumentErrorsShareAFormat(t *testing.T) {
 			`redlock: resume: invalid: handle: does not begin with "qlh1.", ` +
 				`so Detach did not return it`: badHandle,
 		} {
-			f.wantErr(err, redlock.ErrInvalid)
+			f.WantErr(err, redlock.ErrInvalid)
 			if got := fmt.Sprint(err); got != want {
 				t.Errorf("got  %s\nwant %s", got, want)
 			}
@@ -52,21 +53,21 @@ func TestNames(t *testing.T) {
 	t.Parallel()
 	t.Run("invalid names", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(f *fixture) {
-			u := f.user(redlock.Config{})
+		fixture.InBubble(t, 3, func(f *fixture.Fake) {
+			u := f.User(redlock.Config{})
 			for _, name := range []string{"", strings.Repeat("n", 1025), strings.Repeat("n", 10<<10),
 				"ql:", "ql:node", "ql:h:a"} {
 				_, tryErr := u.TryLock(f.Context(), name)
 				_, lockErr := u.Lock(f.Context(), name)
 				doErr := u.Do(f.Context(), name, func(context.Context, *redlock.Lock) error { return nil })
 				for _, err := range []error{tryErr, lockErr, doErr} {
-					f.wantErr(err, redlock.ErrInvalid)
+					f.WantErr(err, redlock.ErrInvalid)
 					if len(fmt.Sprint(err)) > 2000 {
 						t.Errorf("an error of %d bytes", len(fmt.Sprint(err)))
 					}
 				}
 			}
-			if n := f.nodes[0].Count("acquire"); n != 0 {
+			if n := f.Nodes[0].Count("acquire"); n != 0 {
 				t.Errorf("%d messages were sent, want none", n)
 			}
 		})
@@ -77,31 +78,31 @@ func TestNames(t *testing.T) {
 			"a\xff", "\xff",
 			"a\ufffd", "a\n", "a\r\n", "A", "*", "ä", "a\u0308", "QL:", "q", "ql", "free:a", "h:a",
 			strings.Repeat("n", 1024), strings.Repeat("n", 1023)}
-		inBubble(t, 3, func(f *fixture) {
-			var events eventRecorder
-			u := f.user(redlock.Config{Observer: events.observer()})
+		fixture.InBubble(t, 3, func(f *fixture.Fake) {
+			var events fixture.EventRecorder
+			u := f.User(redlock.Config{Observer: events.Observer()})
 			locks := map[string]*redlock.Lock{}
 			for _, name := range names {
-				locks[name] = f.mustLock(u, name)
+				locks[name] = f.MustLock(u, name)
 			}
-			other := f.user(redlock.Config{})
+			other := f.User(redlock.Config{})
 			for _, name := range names {
-				f.wantErr(f.tryLock(other, name), redlock.ErrHeld)
+				f.WantErr(f.TryLock(other, name), redlock.ErrHeld)
 			}
 			for _, name := range names {
 				if got := locks[name].Name(); got != name {
 					t.Errorf("Name() = %q, want %q", got, name)
 				}
-				f.wantErr(locks[name].Extend(f.Context()))
-				f.wantErr(locks[name].Unlock(f.Context()))
-				f.mustLock(other, name)
+				f.WantErr(locks[name].Extend(f.Context()))
+				f.WantErr(locks[name].Unlock(f.Context()))
+				f.MustLock(other, name)
 			}
 			// A waiter is woken only by releases of its own name.
 			for _, name := range names {
-				before := events.rounds()
-				_, err := u.Lock(f.withTimeout(500*time.Millisecond), name)
-				f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
-				if n := events.rounds() - before; n > 3 {
+				before := events.Rounds()
+				_, err := u.Lock(f.WithTimeout(500*time.Millisecond), name)
+				f.WantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+				if n := events.Rounds() - before; n > 3 {
 					t.Errorf("%q: asked %d times", name, n)
 				}
 			}
@@ -113,9 +114,9 @@ func TestNames(t *testing.T) {
 // cancelled, the lock stayed until its TTL expired.
 func TestNilAndEndedContexts(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		held := f.mustLock(u, "held")
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		held := f.MustLock(u, "held")
 		cancelled, cancel := context.WithCancel(f.Context())
 		cancel()
 		late, stop := context.WithDeadline(f.Context(), time.Now().Add(-time.Hour))
@@ -129,31 +130,31 @@ func TestNilAndEndedContexts(t *testing.T) {
 			{"cancelled", cancelled, context.Canceled},
 			{"past its deadline", late, context.DeadlineExceeded},
 		} {
-			asked := f.nodes[0].Count("acquire") + f.nodes[0].Count("extend")
+			asked := f.Nodes[0].Count("acquire") + f.Nodes[0].Count("extend")
 			_, err := u.TryLock(c.ctx, "k")
-			f.wantErr(err, c.want)
+			f.WantErr(err, c.want)
 			_, err = u.Lock(c.ctx, "k")
-			f.wantErr(err, c.want)
-			f.wantErr(u.Do(c.ctx, "k", func(context.Context, *redlock.Lock) error {
+			f.WantErr(err, c.want)
+			f.WantErr(u.Do(c.ctx, "k", func(context.Context, *redlock.Lock) error {
 				t.Errorf("%s: the function was called", c.name)
 				return nil
 			}), c.want)
-			f.wantErr(held.Extend(c.ctx), c.want)
-			f.wantErr(u.Admit(c.ctx), c.want)
-			if n := f.nodes[0].Count("acquire") + f.nodes[0].Count("extend") - asked; n != 0 {
+			f.WantErr(held.Extend(c.ctx), c.want)
+			f.WantErr(u.Admit(c.ctx), c.want)
+			if n := f.Nodes[0].Count("acquire") + f.Nodes[0].Count("extend") - asked; n != 0 {
 				t.Errorf("%s: %d messages were sent, want none", c.name, n)
 			}
-			f.wantKeys("k", 0)
-			f.wantHeld(held)
+			f.WantKeys("k", 0)
+			f.WantHeld(held)
 			if n := u.HeldLocks(); n != 1 {
 				t.Errorf("the renewer tracks %d locks, want 1", n)
 			}
 
 			// Unlock releases the lock with any context.
-			l := f.mustLock(u, "freed")
-			f.wantErr(l.Unlock(c.ctx))
+			l := f.MustLock(u, "freed")
+			f.WantErr(l.Unlock(c.ctx))
 			synctest.Wait()
-			f.wantKeys("freed", 0)
+			f.WantKeys("freed", 0)
 		}
 	})
 }
@@ -200,37 +201,37 @@ func TestDurationsOfOptions(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				u := f.user(redlock.Config{MaxTTL: maxTTL})
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				u := f.User(redlock.Config{MaxTTL: maxTTL})
 				l, err := u.TryLock(f.Context(), "k", c.opts...)
 				if c.wantMsg == "" {
-					f.wantErr(err)
+					f.WantErr(err)
 					if left := l.Remaining(); left < c.atLeast || left > maxTTL {
 						t.Errorf("%v remaining, want at least %v", left, c.atLeast)
 					}
 					return
 				}
-				f.wantErr(err, redlock.ErrInvalid)
+				f.WantErr(err, redlock.ErrInvalid)
 				if !strings.Contains(fmt.Sprint(err), c.wantMsg) {
 					t.Errorf("got %v, want it to say %q", err, c.wantMsg)
 				}
 				_, err = u.Lock(f.Context(), "k", c.opts...)
-				f.wantErr(err, redlock.ErrInvalid)
-				f.wantKeys("k", 0)
+				f.WantErr(err, redlock.ErrInvalid)
+				f.WantKeys("k", 0)
 			})
 		})
 	}
 	t.Run("a huge MaxHold is no limit, or refused", func(t *testing.T) {
 		t.Parallel()
 		for _, hold := range []time.Duration{math.MaxInt64, math.MaxInt64 / 2, 1 << 61} {
-			inBubble(t, 3, func(f *fixture) {
-				l, err := f.user(redlock.Config{}).TryLock(f.Context(), "k", redlock.WithMaxHold(hold))
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				l, err := f.User(redlock.Config{}).TryLock(f.Context(), "k", redlock.WithMaxHold(hold))
 				if err != nil {
-					f.wantErr(err, redlock.ErrInvalid)
+					f.WantErr(err, redlock.ErrInvalid)
 					return
 				}
 				time.Sleep(time.Hour)
-				f.wantHeld(l)
+				f.WantHeld(l)
 			})
 		}
 	})
@@ -250,18 +251,18 @@ func TestZeroAndNilLock(t *testing.T) {
 			if ctx.Err() == nil {
 				t.Error("its context is active")
 			}
-			wantErr(t, context.Cause(ctx), redlock.ErrNotHeld)
+			fixture.WantErr(t, context.Cause(ctx), redlock.ErrNotHeld)
 			select {
 			case <-l.Lost():
 				t.Error("lost, though never held")
 			default:
 			}
-			wantErr(t, l.Extend(t.Context()), redlock.ErrNotHeld)
+			fixture.WantErr(t, l.Extend(t.Context()), redlock.ErrNotHeld)
 			for range 2 {
-				wantErr(t, l.Unlock(t.Context()), redlock.ErrNotHeld)
+				fixture.WantErr(t, l.Unlock(t.Context()), redlock.ErrNotHeld)
 			}
 			_, err := l.Detach()
-			wantErr(t, err, redlock.ErrNotHeld)
+			fixture.WantErr(t, err, redlock.ErrNotHeld)
 		})
 	}
 }
@@ -273,35 +274,37 @@ func TestZeroAndNilClient(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			_, err := c.TryLock(t.Context(), "k")
-			wantErr(t, err, redlock.ErrInvalid)
+			fixture.WantErr(t, err, redlock.ErrInvalid)
 			_, err = c.Lock(t.Context(), "k", redlock.WithTTL(time.Second))
-			wantErr(t, err, redlock.ErrInvalid)
+			fixture.WantErr(t, err, redlock.ErrInvalid)
 			_, err = c.TryLockAny(t.Context(), []string{"k"})
-			wantErr(t, err, redlock.ErrInvalid)
+			fixture.WantErr(t, err, redlock.ErrInvalid)
 			_, err = c.LockAny(t.Context(), []string{"k"})
-			wantErr(t, err, redlock.ErrInvalid)
+			fixture.WantErr(t, err, redlock.ErrInvalid)
 			_, err = c.Inspect(t.Context(), "k")
-			wantErr(t, err, redlock.ErrInvalid)
+			fixture.WantErr(t, err, redlock.ErrInvalid)
 			_, err = c.Resume(t.Context(), "handle")
-			wantErr(t, err, redlock.ErrInvalid)
-			wantErr(t, c.Admit(t.Context()), redlock.ErrInvalid)
-			wantErr(t, c.Do(t.Context(), "k", func(context.Context, *redlock.Lock) error { return nil }),
+			fixture.WantErr(t, err, redlock.ErrInvalid)
+			fixture.WantErr(t, c.Admit(t.Context()), redlock.ErrInvalid)
+			fixture.WantErr(t, c.Do(t.Context(), "k", func(context.Context, *redlock.Lock) error {
+				return nil
+			}),
 				redlock.ErrInvalid)
 			if nodes := c.Nodes(t.Context()); nodes != nil || c.ClockOffset() != 0 {
 				t.Errorf("nodes %v, offset %v; want none", nodes, c.ClockOffset())
 			}
-			wantErr(t, c.Close())
+			fixture.WantErr(t, c.Close())
 		})
 	}
 }
 
 func TestNodesAfterClose(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.wantErr(u.Close())
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.WantErr(u.Close())
 		for _, n := range u.Nodes(f.Context()) {
-			f.wantErr(n.Err, redlock.ErrClosed)
+			f.WantErr(n.Err, redlock.ErrClosed)
 		}
 	})
 }
@@ -309,27 +312,27 @@ func TestNodesAfterClose(t *testing.T) {
 // If Admit or Nodes finds that a node is back, all other calls use the node immediately.
 func TestRecoveredNodeIsUsedImmediately(t *testing.T) {
 	t.Parallel()
-	for what, find := range map[string]func(*user) error{
-		"Admit": func(u *user) error { return u.Admit(context.Background()) },
-		"Nodes": func(u *user) error { return u.Nodes(context.Background())[0].Err },
+	for what, find := range map[string]func(*fixture.User) error{
+		"Admit": func(u *fixture.User) error { return u.Admit(context.Background()) },
+		"Nodes": func(u *fixture.User) error { return u.Nodes(context.Background())[0].Err },
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				u := f.user(redlock.Config{})
-				f.warmUp(u)
-				for _, n := range f.nodes[:2] {
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				u := f.User(redlock.Config{})
+				f.WarmUp(u)
+				for _, n := range f.Nodes[:2] {
 					n.Faults().Down(true)
 				}
 				for range 20 { // probes come at growing intervals
-					f.wantErr(f.tryLock(u, "k"), redlock.ErrNoQuorum)
+					f.WantErr(f.TryLock(u, "k"), redlock.ErrNoQuorum)
 					time.Sleep(100 * time.Millisecond)
 				}
-				for _, n := range f.nodes[:2] {
+				for _, n := range f.Nodes[:2] {
 					n.Faults().Down(false)
 				}
-				f.wantErr(find(u))
-				f.mustLock(u, "k")
+				f.WantErr(find(u))
+				f.MustLock(u, "k")
 			})
 		})
 	}
@@ -339,16 +342,16 @@ func TestRecoveredNodeIsUsedImmediately(t *testing.T) {
 // prefix separates two applications.
 func TestNamesAndPrefixesKeepLocksApart(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		one, two := f.user(redlock.Config{Prefix: "one:"}), f.user(redlock.Config{Prefix: "two:"})
-		none := f.user(redlock.Config{})
-		f.mustLock(one, "job")
-		f.mustLock(two, "job")
-		f.mustLock(none, "job")
-		f.wantErr(f.tryLock(none, "one:job"), redlock.ErrHeld)
-		f.wantErr(f.tryLock(f.user(redlock.Config{Prefix: "one:"}), "job"), redlock.ErrHeld)
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		one, two := f.User(redlock.Config{Prefix: "one:"}), f.User(redlock.Config{Prefix: "two:"})
+		none := f.User(redlock.Config{})
+		f.MustLock(one, "job")
+		f.MustLock(two, "job")
+		f.MustLock(none, "job")
+		f.WantErr(f.TryLock(none, "one:job"), redlock.ErrHeld)
+		f.WantErr(f.TryLock(f.User(redlock.Config{Prefix: "one:"}), "job"), redlock.ErrHeld)
 		for _, key := range []string{"one:job", "two:job", "job"} {
-			if _, there := f.nodes[0].Get(key); !there {
+			if _, there := f.Nodes[0].Get(key); !there {
 				t.Errorf("no key %q", key)
 			}
 		}

@@ -11,12 +11,13 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/internal/testing/hermetic"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// inspect calls Inspect, which must get answers from a majority.
-func (f *fixture) inspect(u *user, name string) redlock.Status {
+// mustInspect calls Inspect, which must get answers from a majority.
+func mustInspect(f *fixture.Fake, u *fixture.User, name string) redlock.Status {
 	f.Helper()
 	s, err := u.Inspect(f.Context(), name)
 	if err != nil {
@@ -27,42 +28,42 @@ func (f *fixture) inspect(u *user, name string) redlock.Status {
 
 func TestInspectOfAHeldLock(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a, b := f.user(redlock.Config{Identity: "web-3:4711"}), f.user(redlock.Config{})
-		l := f.mustLock(a, "k", redlock.WithoutRenewal())
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{Identity: "web-3:4711"}), f.User(redlock.Config{})
+		l := f.MustLock(a, "k", redlock.WithoutRenewal())
 		time.Sleep(4 * time.Second)
-		before := fmt.Sprint(f.keys())
-		s := f.inspect(b, "k")
+		before := fmt.Sprint(keysOn(f))
+		s := mustInspect(f, b, "k")
 		if s.Name != "k" || s.Holder != "web-3:4711" || s.Votes != 5 || s.Quorum != 3 || s.Nodes != 5 ||
 			s.Token != l.Token() || s.Remaining != 6*time.Second || s.Waiters != 0 {
 			f.Errorf("got %+v, want k held by web-3:4711 with 5 votes of 5, a quorum of 3,"+
 				" the token %d, 6s remaining and no waiters", s, l.Token())
 		}
 		for i, n := range s.PerNode {
-			want := redlock.NodeLock{Node: f.nodes[i].Name(), Holder: "web-3:4711",
+			want := redlock.NodeLock{Node: f.Nodes[i].Name(), Holder: "web-3:4711",
 				Remaining: 6 * time.Second, Token: l.Token()}
 			if n != want {
 				f.Errorf("node %d: got %+v, want %+v", i, n, want)
 			}
 		}
-		if after := fmt.Sprint(f.keys()); after != before {
+		if after := fmt.Sprint(keysOn(f)); after != before {
 			f.Errorf("Inspect changed what nodes have:\n%s\nwant\n%s", after, before)
 		}
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(l.Unlock(f.Context()))
 		synctest.Wait() // a majority is enough for Unlock
-		s = f.inspect(b, "k")
+		s = mustInspect(f, b, "k")
 		if s.Holder != "" || s.Votes != 0 || s.Remaining != 0 || s.Token != l.Token() {
 			f.Errorf("after Unlock: got %+v, want no holder and an unchanged token", s)
 		}
-		if s = f.inspect(b, "never"); s.Holder != "" || s.Votes != 0 || s.Token != 0 {
+		if s = mustInspect(f, b, "never"); s.Holder != "" || s.Votes != 0 || s.Token != 0 {
 			f.Errorf("an unused name: got %+v", s)
 		}
 	})
 }
 
-// keys returns all keys on the nodes.
-func (f *fixture) keys() (all [][]fakenode.Key) {
-	for _, n := range f.nodes {
+// keysOn returns all keys on the nodes.
+func keysOn(f *fixture.Fake) (all [][]fakenode.Key) {
+	for _, n := range f.Nodes {
 		all = append(all, n.Keys())
 	}
 	return all
@@ -70,13 +71,13 @@ func (f *fixture) keys() (all [][]fakenode.Key) {
 
 func TestInspectOfDisagreement(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
 		set := func(holders ...string) {
 			for i, holder := range holders {
-				f.nodes[i].Delete("k")
+				f.Nodes[i].Delete("k")
 				if holder != "" {
-					f.nodes[i].Set("k", "ql1:"+holder+"/x", time.Duration(i+1)*time.Second)
+					f.Nodes[i].Set("k", "ql1:"+holder+"/x", time.Duration(i+1)*time.Second)
 				}
 			}
 		}
@@ -93,7 +94,7 @@ func TestInspectOfDisagreement(t *testing.T) {
 			{[]string{"", "", "", "", ""}, "", 0, 0},
 		} {
 			set(c.holders...)
-			s := f.inspect(u, "k")
+			s := mustInspect(f, u, "k")
 			if s.Holder != c.holder || s.Votes != c.votes || s.Remaining != c.left {
 				f.Errorf("%q: got holder %q, %d votes, %v, want %q, %d, %v", c.holders,
 					s.Holder, s.Votes, s.Remaining, c.holder, c.votes, c.left)
@@ -106,23 +107,24 @@ func TestInspectOfDisagreement(t *testing.T) {
 		}
 		// The owner token of another library is shown as it is. A key that never expires is shown
 		// as such.
-		f.nodes[0].Set("k", "c29tZXRoaW5n", 0)
-		if n := f.inspect(u, "k").PerNode[0]; n.Holder != "c29tZXRoaW5n" || n.Remaining >= 0 {
+		f.Nodes[0].Set("k", "c29tZXRoaW5n", 0)
+		if n := mustInspect(f, u, "k").PerNode[0]; n.Holder != "c29tZXRoaW5n" || n.Remaining >= 0 {
 			f.Errorf("a key with no expiry: got %+v", n)
 		}
 		// A key with an empty value still has a holder.
-		for _, n := range f.nodes {
+		for _, n := range f.Nodes {
 			n.Set("k", "", time.Minute)
 		}
-		if s := f.inspect(u, "k"); s.Holder == "" || s.Votes != 5 || s.PerNode[0].Holder == "" {
+		if s := mustInspect(f, u, "k"); s.Holder == "" || s.Votes != 5 || s.PerNode[0].Holder == "" {
 			f.Errorf("keys with an empty value: got %+v, want a holder", s)
 		}
-		if held := f.roundError(f.tryLock(u, "k")); held.Holder == "" {
+		if held := f.RoundError(f.TryLock(u, "k")); held.Holder == "" {
 			f.Errorf("keys with an empty value: got error %v, want one that names a holder", held)
 		}
-		f.nodes[1].SetHash("ql:h:k", map[string]string{"token": "77"}, time.Minute)
-		f.nodes[2].SetHash("ql:h:k", map[string]string{"token": "99"}, time.Minute)
-		if s := f.inspect(u, "k"); s.Token != 99 || s.PerNode[1].Token != 77 || s.PerNode[0].Token != 0 {
+		f.Nodes[1].SetHash("ql:h:k", map[string]string{"token": "77"}, time.Minute)
+		f.Nodes[2].SetHash("ql:h:k", map[string]string{"token": "99"}, time.Minute)
+		if s := mustInspect(f, u, "k"); s.Token != 99 || s.PerNode[1].Token != 77 ||
+			s.PerNode[0].Token != 0 {
 			f.Errorf("fencing counters: got %+v, want the largest, and each node's", s)
 		}
 	})
@@ -130,22 +132,22 @@ func TestInspectOfDisagreement(t *testing.T) {
 
 func TestInspectCountsWaitersOfThisProcess(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		f.mustLock(a, "k")
-		ctx := f.withTimeout(3 * time.Second)
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+		f.MustLock(a, "k")
+		ctx := f.WithTimeout(3 * time.Second)
 		for range 4 {
 			go b.Lock(ctx, "k")
 		}
 		time.Sleep(time.Second)
-		if got := f.inspect(b, "k").Waiters; got != 4 {
+		if got := mustInspect(f, b, "k").Waiters; got != 4 {
 			f.Errorf("%d waiters, want 4", got)
 		}
-		if got := f.inspect(a, "k").Waiters; got != 0 {
+		if got := mustInspect(f, a, "k").Waiters; got != 0 {
 			f.Errorf("%d waiters in another process, want 0", got)
 		}
 		time.Sleep(3 * time.Second)
-		if got := f.inspect(b, "k").Waiters; got != 0 {
+		if got := mustInspect(f, b, "k").Waiters; got != 0 {
 			f.Errorf("%d waiters after their deadline, want 0", got)
 		}
 	})
@@ -153,57 +155,57 @@ func TestInspectCountsWaitersOfThisProcess(t *testing.T) {
 
 func TestInspectWithNodesMissing(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a, b := f.user(redlock.Config{Identity: "web-3:4711"}), f.user(redlock.Config{})
-		f.mustLock(a, "k")
-		b.cut(0)
-		f.nodes[1].Faults().Down(true)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{Identity: "web-3:4711"}), f.User(redlock.Config{})
+		f.MustLock(a, "k")
+		b.Cut(0)
+		f.Nodes[1].Faults().Down(true)
 		began := time.Now()
-		s := f.inspect(b, "k")
-		f.wantTook(began, 0, redlock.DefaultMinorityWait)
+		s := mustInspect(f, b, "k")
+		f.WantTook(began, 0, redlock.DefaultMinorityWait)
 		if s.Holder != "web-3:4711" || s.Votes != 3 || s.PerNode[0].Err == nil ||
 			s.PerNode[1].Err == nil || s.PerNode[2].Err != nil {
 			f.Errorf("two of five missing: got %+v", s)
 		}
-		f.nodes[2].Faults().Down(true)
+		f.Nodes[2].Faults().Down(true)
 		began = time.Now()
 		s, err := b.Inspect(f.Context(), "k")
-		f.wantTook(began, 0, defaultTimeout) // the silent node could complete a majority
-		f.wantErr(err, redlock.ErrNoQuorum)
+		f.WantTook(began, 0, fixture.DefaultTimeout) // the silent node could complete a majority
+		f.WantErr(err, redlock.ErrNoQuorum)
 		if s.Holder != "" || s.Votes != 2 || len(s.PerNode) != 5 || s.PerNode[4].Holder != "web-3:4711" {
 			f.Errorf("three of five missing: got %+v, want what the others say and no holder", s)
 		}
-		if round := f.roundError(err); len(round.Errs) != 3 ||
+		if round := f.RoundError(err); len(round.Errs) != 3 ||
 			!strings.Contains(err.Error(), "node0:6379") {
 			f.Errorf("got %v, want the three named", err)
 		}
 		ctx, cancel := context.WithCancel(f.Context())
 		cancel()
 		_, err = b.Inspect(ctx, "k")
-		f.wantErr(err, context.Canceled)
-		f.wantErr(b.Close())
+		f.WantErr(err, context.Canceled)
+		f.WantErr(b.Close())
 		_, err = b.Inspect(f.Context(), "k")
-		f.wantErr(err, redlock.ErrClosed)
+		f.WantErr(err, redlock.ErrClosed)
 	})
 }
 
 // Regression test: Inspect discarded the answers it had when the caller's context ended.
 func TestInspectReturnsPartialResultWhenContextEnds(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a, b := f.user(redlock.Config{Identity: "web-3:4711"}), f.user(redlock.Config{})
-		f.mustLock(a, "k")
-		f.warmUp(b)
-		delayReplies(100*time.Millisecond, f.nodes[:2]...)
-		s, err := b.Inspect(f.withTimeout(50*time.Millisecond), "k")
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{Identity: "web-3:4711"}), f.User(redlock.Config{})
+		f.MustLock(a, "k")
+		f.WarmUp(b)
+		fixture.DelayReplies(100*time.Millisecond, f.Nodes[:2]...)
+		s, err := b.Inspect(f.WithTimeout(50*time.Millisecond), "k")
 		if err != nil || s.Holder != "web-3:4711" || s.Votes != 3 || len(s.PerNode) != 5 {
 			f.Fatalf("three of five have answered: got %+v, %v, want the holder", s, err)
 		}
-		f.wantErr(s.PerNode[0].Err, context.DeadlineExceeded)
-		delayReplies(100*time.Millisecond, f.nodes[:3]...)
-		s, err = b.Inspect(f.withTimeout(50*time.Millisecond), "k")
-		f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
-		if s.Holder != "" || s.Votes != 2 || f.roundError(err).Votes != 2 {
+		f.WantErr(s.PerNode[0].Err, context.DeadlineExceeded)
+		fixture.DelayReplies(100*time.Millisecond, f.Nodes[:3]...)
+		s, err = b.Inspect(f.WithTimeout(50*time.Millisecond), "k")
+		f.WantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+		if s.Holder != "" || s.Votes != 2 || f.RoundError(err).Votes != 2 {
 			f.Errorf("two of five have answered: got %+v, want what they say", s)
 		}
 		synctest.Wait()
@@ -212,18 +214,18 @@ func TestInspectReturnsPartialResultWhenContextEnds(t *testing.T) {
 
 func TestNodesReportsEachNodesState(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		delayReplies(10*time.Millisecond, f.nodes[0])
-		f.nodes[1].Faults().Down(true)
-		f.nodes[2].RestartEmpty()
-		f.nodes[3].StepClock(-300 * time.Millisecond)
-		f.nodes[4].SetServerConfig(fakenode.ServerConfig{Evicts: "allkeys-lru"})
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		fixture.DelayReplies(10*time.Millisecond, f.Nodes[0])
+		f.Nodes[1].Faults().Down(true)
+		f.Nodes[2].RestartEmpty()
+		f.Nodes[3].StepClock(-300 * time.Millisecond)
+		f.Nodes[4].SetServerConfig(fakenode.ServerConfig{Evicts: "allkeys-lru"})
 		began := time.Now()
 		all := u.Nodes(f.Context())
-		f.wantTook(began, 0, redlock.DefaultMinorityWait)
+		f.WantTook(began, 0, redlock.DefaultMinorityWait)
 		for i, n := range all {
-			if n.Node != f.nodes[i].Name() || n.Reachable != (i != 1) || n.GuardOff ||
+			if n.Node != f.Nodes[i].Name() || n.Reachable != (i != 1) || n.GuardOff ||
 				(n.Err == nil) != (i != 1 && i != 2) {
 				f.Errorf("node %d: got %+v", i, n)
 			}
@@ -236,7 +238,7 @@ func TestNodesReportsEachNodesState(t *testing.T) {
 		}
 		// This is the first contact since its data loss, so its quarantine starts now.
 		if text := fmt.Sprint(all[2].Err); !strings.Contains(text, "another 10s") ||
-			all[2].VotesFrom.Before(f.nodes[2].Now().Add(9*time.Second)) {
+			all[2].VotesFrom.Before(f.Nodes[2].Now().Add(9*time.Second)) {
 			f.Errorf("a quarantined node: %+v", all[2])
 		}
 		if got := all[3].ClockOffset; got > -290*time.Millisecond || got < -310*time.Millisecond {
@@ -264,10 +266,10 @@ func TestNodesReportsEachNodesState(t *testing.T) {
 // admitted them.
 func TestNodesThatDoNotAnswerAreNotAdmitted(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.wantErr(u.Admit(f.Context()))
-		u.cut(0, 2)
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.WantErr(u.Admit(f.Context()))
+		u.Cut(0, 2)
 		err := u.Admit(f.Context())
 		var node *redlock.NodeError
 		if text := fmt.Sprint(err); !errors.As(err, &node) || strings.Contains(text, "node1:") ||
@@ -281,11 +283,11 @@ func TestNodesThatDoNotAnswerAreNotAdmitted(t *testing.T) {
 // client's own locks had reached the node.
 func TestNodesReportsDataLossImmediately(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
-		f.nodes[0].Flush()
-		f.nodes[1].RestartEmpty()
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.WarmUp(u)
+		f.Nodes[0].Flush()
+		f.Nodes[1].RestartEmpty()
 		for i, n := range u.Nodes(f.Context()) {
 			if waits := strings.Contains(fmt.Sprint(n.Err),
 				"another 10s: new, restarted or flushed"); waits != (i < 2) {
@@ -298,20 +300,20 @@ func TestNodesReportsDataLossImmediately(t *testing.T) {
 // Regression test: nodes were reported as too slow when the caller's own context had ended.
 func TestCallersContextErrorIsNotBlamedOnNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
-		delayReplies(100*time.Millisecond, f.nodes...)
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.WarmUp(u)
+		fixture.DelayReplies(100*time.Millisecond, f.Nodes...)
 		cancelled, cancel := context.WithCancel(f.Context())
 		cancel()
 		for want, ctx := range map[error]context.Context{
-			context.Canceled: cancelled, context.DeadlineExceeded: f.withTimeout(50 * time.Millisecond),
+			context.Canceled: cancelled, context.DeadlineExceeded: f.WithTimeout(50 * time.Millisecond),
 		} {
 			for _, n := range u.Nodes(ctx) {
-				f.wantErr(n.Err, want)
+				f.WantErr(n.Err, want)
 			}
 		}
-		f.wantErr(u.Admit(f.withTimeout(50*time.Millisecond)), context.DeadlineExceeded)
+		f.WantErr(u.Admit(f.WithTimeout(50*time.Millisecond)), context.DeadlineExceeded)
 		synctest.Wait()
 	})
 }
@@ -343,7 +345,7 @@ func TestNodesShowNoPassword(t *testing.T) {
 func TestAdmitKnowsNodesByTheirAddresses(t *testing.T) {
 	t.Parallel()
 	addr := "redis://user:secret@127.0.0.1:1"
-	c, err := newClient(t, redlock.Config{Addrs: []string{addr}})
+	c, err := fixture.NewClient(t, redlock.Config{Addrs: []string{addr}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -353,7 +355,7 @@ func TestAdmitKnowsNodesByTheirAddresses(t *testing.T) {
 		}
 	}
 	err = c.Admit(t.Context(), "redis://user:secret@127.0.0.1:2")
-	if wantErr(t, err, redlock.ErrInvalid); strings.Contains(fmt.Sprint(err), "secret") {
+	if fixture.WantErr(t, err, redlock.ErrInvalid); strings.Contains(fmt.Sprint(err), "secret") {
 		t.Errorf("the password is shown in %v", err)
 	}
 }
@@ -362,7 +364,7 @@ func TestAdmitKnowsNodesByTheirAddresses(t *testing.T) {
 // token, and raced with renewals.
 func TestLoggingAClientOrALock(t *testing.T) {
 	t.Parallel()
-	c, err := newClient(t, redlock.Config{Identity: "web-3:4711",
+	c, err := fixture.NewClient(t, redlock.Config{Identity: "web-3:4711",
 		Addrs: []string{"redis://user:secret@127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}})
 	if err != nil {
 		t.Fatal(err)
@@ -371,8 +373,8 @@ func TestLoggingAClientOrALock(t *testing.T) {
 	if got := fmt.Sprintf("%+v", c); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	inBubble(t, 3, func(f *fixture) {
-		l := f.mustLock(f.user(redlock.Config{TTL: 30 * time.Millisecond}), "k")
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		l := f.MustLock(f.User(redlock.Config{TTL: 30 * time.Millisecond}), "k")
 		want := fmt.Sprintf(`lock "k" with token %d`, l.Token())
 		for range 100 {
 			if got := fmt.Sprintf("%+v", l); got != want {
@@ -389,17 +391,17 @@ func TestLoggingAClientOrALock(t *testing.T) {
 
 func TestInspectDoesNotCallALockFreeAcrossABrokenLink(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		holder, reader := f.user(redlock.Config{}), f.user(redlock.Config{})
-		holder.cut(0)
-		reader.cut(2)
-		f.mustLock(holder, "held")
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		holder, reader := f.User(redlock.Config{}), f.User(redlock.Config{})
+		holder.Cut(0)
+		reader.Cut(2)
+		f.MustLock(holder, "held")
 		_, err := reader.Inspect(f.Context(), "held")
-		f.wantErr(err, redlock.ErrNoQuorum)
+		f.WantErr(err, redlock.ErrNoQuorum)
 		if want := "the holder is unknown"; !strings.Contains(fmt.Sprint(err), want) {
 			f.Errorf("got %v, want %q", err, want)
 		}
 		_, err = reader.Inspect(f.Context(), "free")
-		f.wantErr(err)
+		f.WantErr(err)
 	})
 }

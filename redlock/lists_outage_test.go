@@ -4,13 +4,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 )
 
 // setDown makes the given nodes unreachable for all clients, or reachable again.
-func (f *fixture) setDown(nodes string, on bool) {
+func setDown(f *fixture.Fake, nodes string, on bool) {
 	for _, r := range nodes {
-		f.letter(r).Faults().Down(on)
+		f.Letter(r).Faults().Down(on)
 	}
 }
 
@@ -18,34 +19,34 @@ func (f *fixture) setDown(nodes string, on bool) {
 func TestAWrongPodStartsNoQuarantineAfterAnOutage(t *testing.T) {
 	t.Parallel()
 	for _, replaced := range []bool{false, true} {
-		onVotingNodes(t, func(f *fixture) {
-			fleet := f.pod("fleet", "ABC")
+		fixture.OnVotingNodes(t, func(f *fixture.Fake) {
+			fleet := f.Pod("fleet", "ABC")
 			time.Sleep(time.Minute)
-			wrong := f.pod("wrong", "ABD")
+			wrong := f.Pod("wrong", "ABD")
 			time.Sleep(time.Minute)
-			f.setDown("ABCD", true)
-			for _, link := range fleet.links {
+			setDown(f, "ABCD", true)
+			for _, link := range fleet.Links {
 				link.Faults().Down(true)
 			}
 			time.Sleep(time.Minute)
-			f.setDown("ABCD", false)
+			setDown(f, "ABCD", false)
 			back := time.Now()
 			time.Sleep(11 * time.Second)
-			for _, link := range fleet.links {
+			for _, link := range fleet.Links {
 				link.Faults().Down(false)
 			}
 			if replaced {
 				fleet.Close()
-				fleet = f.pod("next", "ABC")
+				fleet = f.Pod("next", "ABC")
 			}
-			_, err := fleet.Lock(f.withTimeout(time.Minute), "k")
-			f.wantErr(err)
+			_, err := fleet.Lock(f.WithTimeout(time.Minute), "k")
+			f.WantErr(err)
 			for _, n := range fleet.Nodes(f.Context()) {
 				if n.VotesFrom.After(back) {
 					f.Errorf("a node votes from %v after the outage, want no quarantine", n.VotesFrom.Sub(back))
 				}
 			}
-			during(time.Minute, func() { f.wantGrant(fleet); f.wantRefusal(wrong) })
+			during(time.Minute, func() { wantGrant(f, fleet); wantRefusal(f, wrong) })
 		})
 	}
 }
@@ -55,19 +56,19 @@ func TestAFleetKeepsItsRankThroughAnOutageOfItsNodes(t *testing.T) {
 	t.Parallel()
 	for _, lists := range [][2]string{{"A", "ABC"}, {"ABC", "ADE"}} {
 		for late := 0; late < 10; late += long.Size(1, 4) {
-			onVotingNodes(t, func(f *fixture) {
-				fleet := f.pod("fleet", lists[0])
+			fixture.OnVotingNodes(t, func(f *fixture.Fake) {
+				fleet := f.Pod("fleet", lists[0])
 				time.Sleep(time.Minute + time.Duration(late)*time.Second)
-				wrong := f.pod("wrong", lists[1])
+				wrong := f.Pod("wrong", lists[1])
 				time.Sleep(time.Minute)
-				f.setDown(lists[0], true)
+				setDown(f, lists[0], true)
 				time.Sleep(2 * time.Minute)
-				f.wantGrant(wrong)
-				f.setDown(lists[0], false)
-				_, err := fleet.Lock(f.withTimeout(15*time.Second), "k")
-				f.wantErr(err)
-				during(time.Minute, func() { f.wantGrant(fleet) })
-				f.wantRefusal(wrong)
+				wantGrant(f, wrong)
+				setDown(f, lists[0], false)
+				_, err := fleet.Lock(f.WithTimeout(15*time.Second), "k")
+				f.WantErr(err)
+				during(time.Minute, func() { wantGrant(f, fleet) })
+				wantRefusal(f, wrong)
 			})
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -26,10 +27,10 @@ type load struct {
 	all    sync.WaitGroup
 }
 
-// load starts a load. Each node takes the duration effort per command.
-func (f *fixture) load(u *user, effort time.Duration) *load {
+// putLoad starts a load. Each node takes the duration effort per command.
+func putLoad(f *fixture.Fake, u *fixture.User, effort time.Duration) *load {
 	f.Helper()
-	for _, n := range f.nodes {
+	for _, n := range f.Nodes {
 		n.Faults().ProcessingTime(effort)
 	}
 	l := &load{}
@@ -68,15 +69,15 @@ func (l *load) during(d time.Duration) int64 {
 func TestUnderLoadReleasedLocksSkipOtherNodes(t *testing.T) {
 	t.Parallel()
 	long.Test(t)
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
 		acquires := func() (sum int64) {
-			for _, n := range f.nodes {
+			for _, n := range f.Nodes {
 				sum += int64(n.Count("acquire"))
 			}
 			return sum
 		}
-		l := f.load(u, 20*time.Microsecond)
+		l := putLoad(f, u, 20*time.Microsecond)
 		before := acquires()
 		pairs := l.during(time.Second)
 		sent := acquires() - before
@@ -86,24 +87,24 @@ func TestUnderLoadReleasedLocksSkipOtherNodes(t *testing.T) {
 		}
 		time.Sleep(2 * maxLag)
 		for i := range 64 {
-			f.wantKeys(fmt.Sprint("load-", i, "-0"), 0)
+			f.WantKeys(fmt.Sprint("load-", i, "-0"), 0)
 		}
 	})
 }
 
 func TestUnderLoadAHeldLockIsOnAllNodesSoon(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		load := f.load(u, 20*time.Microsecond)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		load := putLoad(f, u, 20*time.Microsecond)
 		for i := range long.Size(5, 1) {
-			l := f.mustLock(u, fmt.Sprint("k", i))
+			l := f.MustLock(u, fmt.Sprint("k", i))
 			time.Sleep(maxLag)
-			f.wantKeys(l.Name(), 5)
-			f.wantErr(l.Extend(f.Context()))
-			f.wantErr(l.Unlock(f.Context()))
+			f.WantKeys(l.Name(), 5)
+			f.WantErr(l.Extend(f.Context()))
+			f.WantErr(l.Unlock(f.Context()))
 			time.Sleep(2 * maxLag)
-			f.wantKeys(l.Name(), 0)
+			f.WantKeys(l.Name(), 0)
 		}
 		load.end()
 	})
@@ -112,15 +113,15 @@ func TestUnderLoadAHeldLockIsOnAllNodesSoon(t *testing.T) {
 // The request for a short lock goes to the other nodes early, when half of its timeout has passed.
 func TestUnderLoadAShortLockIsOnAllNodesInTime(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		load := f.load(u, 50*time.Microsecond) // the other nodes get a batch every 25 ms
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		load := putLoad(f, u, 50*time.Microsecond) // the other nodes get a batch every 25 ms
 		for i := range long.Size(20, 2) {
-			l := f.mustLock(u, fmt.Sprint("short", i), redlock.WithTTL(80*time.Millisecond),
+			l := f.MustLock(u, fmt.Sprint("short", i), redlock.WithTTL(80*time.Millisecond),
 				redlock.WithoutRenewal())
 			time.Sleep(15 * time.Millisecond) // the request timeout is 20 ms
-			f.wantKeys(l.Name(), 5)
-			f.wantErr(l.Unlock(f.Context()))
+			f.WantKeys(l.Name(), 5)
+			f.WantErr(l.Unlock(f.Context()))
 		}
 		load.end()
 	})
@@ -137,15 +138,15 @@ func TestUnderLoadANodeFailureCausesLittleDelay(t *testing.T) {
 		for node := range long.Size(5, 1) {
 			t.Run(fmt.Sprint(what, "/", node), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 5, func(f *fixture) {
-					u := f.user(redlock.Config{})
-					load := f.load(u, 50*time.Microsecond)
+				fixture.InBubble(t, 5, func(f *fixture.Fake) {
+					u := f.User(redlock.Config{})
+					load := putLoad(f, u, 50*time.Microsecond)
 					const span = 150 * time.Millisecond
 					before := load.during(span)
-					breakNode(f.nodes[node])
+					breakNode(f.Nodes[node])
 					time.Sleep(2 * maxLag) // the node is replaced by then, and stays replaced
 					after := load.during(span)
-					f.nodes[node].Resume()
+					f.Nodes[node].Resume()
 					if after < before*9/10 {
 						t.Errorf("%d locks in %v with node %d, %d before", after, span, node, before)
 					}
@@ -160,21 +161,21 @@ func TestUnderLoadANodeFailureCausesLittleDelay(t *testing.T) {
 // free.
 func TestUnderLoadAFewKeysOfAnotherClientCauseNoDelay(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		load := f.load(u, 10*time.Microsecond) // a lock queues behind batches for up to 5 ms
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		load := putLoad(f, u, 10*time.Microsecond) // a lock queues behind batches for up to 5 ms
 		for first := range long.Size(5, 1) {
-			for _, n := range []*fakenode.Node{f.nodes[first], f.nodes[(first+1)%5]} {
+			for _, n := range []*fakenode.Node{f.Nodes[first], f.Nodes[(first+1)%5]} {
 				n.Set("k", "another's", time.Hour)
 			}
 			for range 5 {
 				began := time.Now()
-				l := f.mustLock(u, "k")
-				f.wantTook(began, 0, 8*time.Millisecond)
-				f.wantErr(l.Unlock(f.Context()))
-				f.wantTook(began, 0, 16*time.Millisecond)
+				l := f.MustLock(u, "k")
+				f.WantTook(began, 0, 8*time.Millisecond)
+				f.WantErr(l.Unlock(f.Context()))
+				f.WantTook(began, 0, 16*time.Millisecond)
 			}
-			for _, n := range f.nodes {
+			for _, n := range f.Nodes {
 				n.Delete("k")
 			}
 		}
@@ -188,20 +189,20 @@ func TestUnderLoadAFewKeysOfAnotherClientCauseNoDelay(t *testing.T) {
 func TestUnderLoadEveryNodeIsAskedRegularly(t *testing.T) {
 	t.Parallel()
 	long.Test(t)
-	inBubble(t, 5, func(f *fixture) {
-		for _, n := range f.nodes {
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		for _, n := range f.Nodes {
 			n.Faults().DelayReplies(fakenode.Fixed(100 * time.Microsecond))
 		}
-		u := f.user(redlock.Config{})
+		u := f.User(redlock.Config{})
 		for range 20 {
-			before := make([]int, len(f.nodes))
-			for i, n := range f.nodes {
+			before := make([]int, len(f.Nodes))
+			for i, n := range f.Nodes {
 				before[i] = n.Count("acquire")
 			}
 			for began := time.Now(); time.Since(began) < 2*maxLag; {
-				f.wantErr(f.mustLock(u, "k").Unlock(f.Context()))
+				f.WantErr(f.MustLock(u, "k").Unlock(f.Context()))
 			}
-			for i, n := range f.nodes {
+			for i, n := range f.Nodes {
 				if n.Count("acquire") == before[i] {
 					f.Fatalf("node %d was not asked for a vote in %v", i, 2*maxLag)
 				}
@@ -214,29 +215,29 @@ func TestUnderLoadEveryNodeIsAskedRegularly(t *testing.T) {
 func TestUnderLoadAMinHoldIsOnAllNodes(t *testing.T) {
 	t.Parallel()
 	long.Test(t)
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		load := f.load(u, 20*time.Microsecond)
-		l := f.mustLock(u, "k", redlock.WithMinHold(time.Second))
-		f.wantErr(l.Unlock(f.Context()))
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		load := putLoad(f, u, 20*time.Microsecond)
+		l := f.MustLock(u, "k", redlock.WithMinHold(time.Second))
+		f.WantErr(l.Unlock(f.Context()))
 		time.Sleep(2 * maxLag)
-		f.wantKeys("k", 5)
+		f.WantKeys("k", 5)
 		load.end()
 	})
 }
 
 func TestWithoutLoadALockIsOnAllNodesAtOnce(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.load(u, 20*time.Microsecond).end()
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		putLoad(f, u, 20*time.Microsecond).end()
 		time.Sleep(2 * maxLag)
 		began := time.Now()
-		l := f.mustLock(u, "k")
+		l := f.MustLock(u, "k")
 		synctest.Sleep(time.Millisecond)
-		f.wantKeys("k", 5)
-		f.wantTook(began, 0, 2*time.Millisecond)
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantKeys("k", 5)
+		f.WantTook(began, 0, 2*time.Millisecond)
+		f.WantErr(l.Unlock(f.Context()))
 	})
 }
 
@@ -246,21 +247,21 @@ func TestUnderLoadTheNearNodesArePreferred(t *testing.T) {
 	t.Parallel()
 	long.Test(t)
 	for range 10 {
-		inBubble(t, 5, func(f *fixture) {
-			for i, n := range f.nodes {
+		fixture.InBubble(t, 5, func(f *fixture.Fake) {
+			for i, n := range f.Nodes {
 				trip := 200 * time.Microsecond
 				if i >= 3 {
 					trip = 500 * time.Microsecond
 				}
 				n.Faults().DelayReplies(fakenode.Jitter(uint64(i), trip*3/4, trip*5/4))
 			}
-			u := f.user(redlock.Config{})
-			f.warmUp(u)
+			u := f.User(redlock.Config{})
+			f.WarmUp(u)
 			const pairs = 1000
 			for range pairs {
-				f.wantErr(f.mustLock(u, "k").Unlock(f.Context()))
+				f.WantErr(f.MustLock(u, "k").Unlock(f.Context()))
 			}
-			for i, n := range f.nodes[3:] {
+			for i, n := range f.Nodes[3:] {
 				if asked := n.Count("acquire"); asked > pairs/4 {
 					t.Errorf("node %d, which is far, was asked %d times for %d locks", 3+i, asked, pairs)
 				}

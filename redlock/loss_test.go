@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -19,42 +20,42 @@ import (
 func TestLossIsReportedOnceWithItsCause(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		happen  func(f *fixture, u *user)
+		happen  func(f *fixture.Fake, u *fixture.User)
 		wantMsg string
 	}{
-		"keys gone": {func(f *fixture, _ *user) {
-			for _, n := range f.nodes {
+		"keys gone": {func(f *fixture.Fake, _ *fixture.User) {
+			for _, n := range f.Nodes {
 				n.Delete("k")
 			}
 		}, "its keys are gone"},
-		"taken by another client": {func(f *fixture, _ *user) {
-			f.setKey("k", "ql1:B/1", time.Minute)
+		"taken by another client": {func(f *fixture.Fake, _ *fixture.User) {
+			f.SetKey("k", "ql1:B/1", time.Minute)
 		}, "another client holds it"},
-		"cut off": {func(_ *fixture, u *user) { u.cut(0, 1, 2) },
+		"cut off": {func(_ *fixture.Fake, u *fixture.User) { u.Cut(0, 1, 2) },
 			"its validity expired); nodes node0:6379, node1:6379, node2:6379: extend: no answer in time"},
-		"suspended": {func(_ *fixture, u *user) { u.clock.stepWall(time.Minute) },
+		"suspended": {func(_ *fixture.Fake, u *fixture.User) { u.Clock.StepWall(time.Minute) },
 			"its validity expired"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				var events eventRecorder
-				var logs logBuffer
-				u := f.user(redlock.Config{Observer: events.observer(), Logger: logs.logger()})
-				l := f.mustLock(u, "k")
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				var events fixture.EventRecorder
+				var logs fixture.LogBuffer
+				u := f.User(redlock.Config{Observer: events.Observer(), Logger: logs.Logger()})
+				l := f.MustLock(u, "k")
 				ctx := l.Context()
 				lost := l.Lost()
 				c.happen(f, u)
 				<-ctx.Done()
 				<-lost
 				time.Sleep(time.Minute)
-				f.wantLost(l)
-				losses := events.losses()
+				f.WantLost(l)
+				losses := events.Losses()
 				if len(losses) != 1 || losses[0].Name != "k" || losses[0].Token != l.Token() ||
 					losses[0].Held <= 0 {
 					t.Fatalf("got losses %+v, want one", losses)
 				}
-				f.wantErr(losses[0].Err, redlock.ErrLost)
+				f.WantErr(losses[0].Err, redlock.ErrLost)
 				for what, text := range map[string]string{
 					"the observer": fmt.Sprint(losses[0].Err), "the log": logs.String(),
 					"the context": fmt.Sprint(context.Cause(ctx)),
@@ -71,11 +72,11 @@ func TestLossIsReportedOnceWithItsCause(t *testing.T) {
 // A process that is short of CPU sees the same timeouts as one that is cut off.
 func TestWarningsOfTimeoutsDoNotBlameOnlyRedis(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(f *fixture) {
-		var logs logBuffer
-		u := f.user(redlock.Config{Logger: logs.logger()})
-		f.mustLock(u, "k")
-		u.cut(0)
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
+		var logs fixture.LogBuffer
+		u := f.User(redlock.Config{Logger: logs.Logger()})
+		f.MustLock(u, "k")
+		u.Cut(0)
 		time.Sleep(redlock.DefaultTTL)
 		for _, message := range []string{"node is failing", "lock lost"} {
 			if !regexp.MustCompile(message + ".*short of CPU").MatchString(logs.String()) {
@@ -101,13 +102,13 @@ func TestASlowObserverDelaysNoLoss(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				u := f.user(redlock.Config{Observer: observer})
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				u := f.User(redlock.Config{Observer: observer})
 				var locks []*redlock.Lock
 				var mu sync.Mutex
 				ended := map[string]time.Time{}
 				for i := range 20 {
-					l := f.mustLock(u, fmt.Sprint("k", i))
+					l := f.MustLock(u, fmt.Sprint("k", i))
 					locks = append(locks, l)
 					context.AfterFunc(l.Context(), func() {
 						mu.Lock()
@@ -116,10 +117,10 @@ func TestASlowObserverDelaysNoLoss(t *testing.T) {
 					})
 				}
 				until := locks[0].Until()
-				for _, n := range f.nodes {
+				for _, n := range f.Nodes {
 					n.Faults().Down(true)
 				}
-				_ = f.tryLock(u, "opens the circuit breakers")
+				_ = f.TryLock(u, "opens the circuit breakers")
 				synctest.Sleep(time.Until(until) + time.Millisecond)
 				mu.Lock()
 				for _, l := range locks {
@@ -137,8 +138,8 @@ func TestASlowObserverDelaysNoLoss(t *testing.T) {
 func TestContextsOfLocks(t *testing.T) {
 	t.Parallel()
 	type key struct{}
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
 		parent, cancel := context.WithTimeout(context.WithValue(f.Context(), key{}, "value"), time.Minute)
 		l, err := u.Lock(parent, "k")
 		if err != nil {
@@ -160,9 +161,9 @@ func TestContextsOfLocks(t *testing.T) {
 		}
 		child, stop := context.WithCancel(ctx)
 		defer stop()
-		f.wantErr(l.Unlock(parent))
+		f.WantErr(l.Unlock(parent))
 		<-child.Done()
-		f.wantErr(context.Cause(child), redlock.ErrNotHeld)
+		f.WantErr(context.Cause(child), redlock.ErrNotHeld)
 		if ctx.Err() != context.Canceled || !errors.Is(l.Context().Err(), context.Canceled) {
 			t.Errorf("Err %v, want context.Canceled", ctx.Err())
 		}
@@ -172,12 +173,12 @@ func TestContextsOfLocks(t *testing.T) {
 		default:
 		}
 		// Context is first called after the lock has ended.
-		l2 := f.mustLock(u, "k2")
-		f.wantErr(l2.Unlock(f.Context()))
-		f.wantErr(context.Cause(l2.Context()), redlock.ErrNotHeld)
-		l3 := f.mustLock(u, "k3")
-		f.wantErr(u.Close())
-		f.wantErr(context.Cause(l3.Context()), redlock.ErrClosed)
+		l2 := f.MustLock(u, "k2")
+		f.WantErr(l2.Unlock(f.Context()))
+		f.WantErr(context.Cause(l2.Context()), redlock.ErrNotHeld)
+		l3 := f.MustLock(u, "k3")
+		f.WantErr(u.Close())
+		f.WantErr(context.Cause(l3.Context()), redlock.ErrClosed)
 		if l3.Remaining() > 0 {
 			t.Errorf("%v remaining after Close", l3.Remaining())
 		}
@@ -190,59 +191,59 @@ func TestStarvedHolderSeesTheLoss(t *testing.T) {
 	t.Parallel()
 	t.Run("stopped for longer than the TTL", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			var events eventRecorder
-			a := f.user(redlock.Config{TTL: 300 * time.Millisecond, Observer: events.observer()})
-			b := f.user(redlock.Config{TTL: 300 * time.Millisecond})
-			l := f.mustLock(a, "k")
+		fixture.InBubble(t, 5, func(f *fixture.Fake) {
+			var events fixture.EventRecorder
+			a := f.User(redlock.Config{TTL: 300 * time.Millisecond, Observer: events.Observer()})
+			b := f.User(redlock.Config{TTL: 300 * time.Millisecond})
+			l := f.MustLock(a, "k")
 			// Simulate a paused process: none of its requests reach the nodes.
-			a.cut(0, 1, 2, 3, 4)
+			a.Cut(0, 1, 2, 3, 4)
 			frozen := time.Until(l.Until())
 			time.Sleep(500 * time.Millisecond)
-			lb := f.mustLock(b, "k")
-			f.wantErr(lb.Unlock(f.Context()))
-			a.heal(0, 1, 2, 3, 4)
+			lb := f.MustLock(b, "k")
+			f.WantErr(lb.Unlock(f.Context()))
+			a.Heal(0, 1, 2, 3, 4)
 			if frozen > 300*time.Millisecond {
 				t.Errorf("valid for %v, more than the TTL", frozen)
 			}
 			if err := l.Context().Err(); err == nil {
 				t.Error("the context is still active after the pause")
 			}
-			f.wantLost(l)
-			f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
+			f.WantLost(l)
+			f.WantErr(l.Extend(f.Context()), redlock.ErrLost)
 			time.Sleep(time.Second)
-			f.wantKeys("k", 0)
-			if n := len(events.losses()); n != 1 {
+			f.WantKeys("k", 0)
+			if n := len(events.Losses()); n != 1 {
 				t.Errorf("%d losses reported, want 1", n)
 			}
 		})
 	})
 	t.Run("suspended: the first check sees the loss before a timer fires", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			a := f.user(redlock.Config{TTL: 300 * time.Millisecond})
-			l := f.mustLock(a, "k")
+		fixture.InBubble(t, 5, func(f *fixture.Fake) {
+			a := f.User(redlock.Config{TTL: 300 * time.Millisecond})
+			l := f.MustLock(a, "k")
 			ctx := l.Context()
-			a.clock.stepWall(500 * time.Millisecond)
+			a.Clock.StepWall(500 * time.Millisecond)
 			if err := ctx.Err(); err == nil {
 				t.Error("Err: nil, want an ended context")
 			}
-			f.wantLost(l)
+			f.WantLost(l)
 		})
 	})
 	t.Run("all keys flushed: lost within one renewal interval", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			a := f.user(redlock.Config{TTL: 300 * time.Millisecond})
-			l := f.mustLock(a, "k")
-			for _, n := range f.nodes {
+		fixture.InBubble(t, 5, func(f *fixture.Fake) {
+			a := f.User(redlock.Config{TTL: 300 * time.Millisecond})
+			l := f.MustLock(a, "k")
+			for _, n := range f.Nodes {
 				n.Delete("k")
 			}
 			began := time.Now()
 			<-l.Lost()
-			f.wantTook(began, 0, 100*time.Millisecond)
+			f.WantTook(began, 0, 100*time.Millisecond)
 			time.Sleep(time.Second)
-			f.wantKeys("k", 0)
+			f.WantKeys("k", 0)
 		})
 	})
 }
@@ -254,17 +255,17 @@ func TestContextEndsBeforeAnotherClientCanWin(t *testing.T) {
 	t.Parallel()
 	t.Run("even if callbacks block", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			a := f.user(redlock.Config{Observer: &redlock.Observer{
+		fixture.InBubble(t, 5, func(f *fixture.Fake) {
+			a := f.User(redlock.Config{Observer: &redlock.Observer{
 				Lost: func(redlock.Event) { time.Sleep(30 * time.Second) },
 			}})
-			b := f.user(redlock.Config{})
-			first := f.mustLock(a, "lost before")
-			l := f.mustLock(a, "k")
+			b := f.User(redlock.Config{})
+			first := f.MustLock(a, "lost before")
+			l := f.MustLock(a, "k")
 			ended := make(chan time.Time, 1)
 			context.AfterFunc(l.Context(), func() { ended <- time.Now() })
-			a.cut(0, 1, 2)
-			lb, err := b.Lock(f.withTimeout(time.Minute), "k")
+			a.Cut(0, 1, 2)
+			lb, err := b.Lock(f.WithTimeout(time.Minute), "k")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -284,22 +285,22 @@ func TestContextEndsBeforeAnotherClientCanWin(t *testing.T) {
 			if lb.Token() <= l.Token() {
 				t.Errorf("fencing token %d after %d, want a larger one", lb.Token(), l.Token())
 			}
-			f.wantLost(first)
+			f.WantLost(first)
 			time.Sleep(2 * time.Minute)
 		})
 	})
 	t.Run("a crashed holder's lock has expired: the first round wins", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			a := f.user(redlock.Config{})
-			f.mustLock(a, "k")
-			a.cut(0, 1, 2, 3, 4)
+		fixture.InBubble(t, 5, func(f *fixture.Fake) {
+			a := f.User(redlock.Config{})
+			f.MustLock(a, "k")
+			a.Cut(0, 1, 2, 3, 4)
 			time.Sleep(20 * time.Second)
-			var events eventRecorder
-			b := f.user(redlock.Config{Observer: events.observer()})
-			f.mustLock(b, "k")
-			if len(events.roundLog) != 1 {
-				t.Errorf("%d rounds, want 1", len(events.roundLog))
+			var events fixture.EventRecorder
+			b := f.User(redlock.Config{Observer: events.Observer()})
+			f.MustLock(b, "k")
+			if len(events.RoundLog) != 1 {
+				t.Errorf("%d rounds, want 1", len(events.RoundLog))
 			}
 		})
 	})
@@ -319,35 +320,35 @@ func TestRestartsOfAMajorityOneByOne(t *testing.T) {
 	} {
 		t.Run(how.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(f *fixture) {
-				f.admitAll()
-				a, b := f.process(redlock.Config{}), f.process(redlock.Config{})
-				f.warmUp(&a.user)
+			fixture.InBubble(t, 5, func(f *fixture.Fake) {
+				f.AdmitAll()
+				a, b := f.Process(redlock.Config{}), f.Process(redlock.Config{})
+				f.WarmUp(&a.User)
 				var before []*fakenode.Snapshot
-				for _, n := range f.nodes {
+				for _, n := range f.Nodes {
 					before = append(before, n.Snapshot())
 				}
-				la := f.mustLock(&a.user, "k")
+				la := f.MustLock(&a.User, "k")
 				got := make(chan *redlock.Lock, 1)
 				go func() {
-					lb, err := b.Lock(f.withTimeout(5*time.Minute), "k")
+					lb, err := b.Lock(f.WithTimeout(5*time.Minute), "k")
 					if err != nil {
 						f.Errorf("B: %v", err)
 					}
-					f.wantAtMostOneValid(la, lb)
+					f.WantAtMostOneValid(la, lb)
 					got <- lb
 				}()
-				for i, n := range f.nodes {
+				for i, n := range f.Nodes {
 					time.Sleep(300 * time.Millisecond)
 					how.lose(n, before[i])
 				}
 				lb := <-got
-				f.wantLost(la)
+				f.WantLost(la)
 				if lb.Token() <= la.Token() {
 					f.Errorf("token %d after %d", lb.Token(), la.Token())
 				}
 				var round *redlock.RoundError
-				if losses := a.events.losses(); len(losses) != 1 || !errors.As(losses[0].Err, &round) {
+				if losses := a.Events.Losses(); len(losses) != 1 || !errors.As(losses[0].Err, &round) {
 					f.Errorf("losses reported: %v, want one", losses)
 				}
 			})

@@ -7,16 +7,17 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // A waitingCall takes the name "k", perhaps among others, and calls work while it holds it.
-type waitingCall func(ctx context.Context, u *user, work task, opt redlock.LockOption) error
+type waitingCall func(ctx context.Context, u *fixture.User, work task, opt redlock.LockOption) error
 
 type task = func(context.Context) error
 
 var waitingCalls = map[string]waitingCall{
-	"Lock": func(ctx context.Context, u *user, work task, opt redlock.LockOption) error {
+	"Lock": func(ctx context.Context, u *fixture.User, work task, opt redlock.LockOption) error {
 		l, err := u.Lock(ctx, "k", opt)
 		if err != nil {
 			return err
@@ -24,26 +25,28 @@ var waitingCalls = map[string]waitingCall{
 		defer l.Unlock(ctx)
 		return work(l.Context())
 	},
-	"Do": func(ctx context.Context, u *user, work task, opt redlock.LockOption) error {
+	"Do": func(ctx context.Context, u *fixture.User, work task, opt redlock.LockOption) error {
 		return u.Do(ctx, "k", withoutLock[*redlock.Lock](work), opt)
 	},
-	"DoAny": func(ctx context.Context, u *user, work task, opt redlock.LockOption) error {
+	"DoAny": func(ctx context.Context, u *fixture.User, work task, opt redlock.LockOption) error {
 		return u.DoAny(ctx, []string{"k"}, withoutLock[*redlock.Lock](work), opt)
 	},
-	"DoAll": func(ctx context.Context, u *user, work task, opt redlock.LockOption) error {
+	"DoAll": func(ctx context.Context, u *fixture.User, work task, opt redlock.LockOption) error {
 		return u.DoAll(ctx, []string{"k", "z"}, withoutLock[[]*redlock.Lock](work), opt)
 	},
 }
 
 // forEachWaitingCall runs a test with a connected user, whose nodes answer after a millisecond.
-func forEachWaitingCall(t *testing.T, test func(f *fixture, u *user, call waitingCall)) {
+func forEachWaitingCall(
+	t *testing.T, test func(f *fixture.Fake, u *fixture.User, call waitingCall),
+) {
 	for name, call := range waitingCalls {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				u := f.user(redlock.Config{})
-				f.warmUp(u)
-				delayReplies(time.Millisecond, f.nodes...)
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				u := f.User(redlock.Config{})
+				f.WarmUp(u)
+				fixture.DelayReplies(time.Millisecond, f.Nodes...)
 				test(f, u, call)
 			})
 		})
@@ -61,20 +64,20 @@ func longWork(ctx context.Context) error {
 
 func TestMaxWaitDoesNotLimitTheWork(t *testing.T) {
 	t.Parallel()
-	forEachWaitingCall(t, func(f *fixture, u *user, call waitingCall) {
-		f.setKey("k", "other", 900*time.Millisecond)
-		f.wantErr(call(f.Context(), u, longWork, redlock.WithMaxWait(time.Second)))
+	forEachWaitingCall(t, func(f *fixture.Fake, u *fixture.User, call waitingCall) {
+		f.SetKey("k", "other", 900*time.Millisecond)
+		f.WantErr(call(f.Context(), u, longWork, redlock.WithMaxWait(time.Second)))
 	})
 }
 
 func TestMaxWaitEndsTheWaitForAHeldLock(t *testing.T) {
 	t.Parallel()
-	forEachWaitingCall(t, func(f *fixture, u *user, call waitingCall) {
-		f.setKey("k", "other", time.Hour)
+	forEachWaitingCall(t, func(f *fixture.Fake, u *fixture.User, call waitingCall) {
+		f.SetKey("k", "other", time.Hour)
 		wait := func(limit time.Duration) {
 			began := time.Now()
-			f.wantErr(call(f.Context(), u, longWork, redlock.WithMaxWait(limit)), redlock.ErrHeld)
-			f.wantTook(began, limit, limit)
+			f.WantErr(call(f.Context(), u, longWork, redlock.WithMaxWait(limit)), redlock.ErrHeld)
+			f.WantTook(began, limit, limit)
 		}
 		wait(10 * time.Millisecond)
 		go wait(2 * time.Second)
@@ -86,39 +89,40 @@ func TestMaxWaitEndsTheWaitForAHeldLock(t *testing.T) {
 
 func TestMaxWaitEndsARequestToSilentNodes(t *testing.T) {
 	t.Parallel()
-	forEachWaitingCall(t, func(f *fixture, u *user, call waitingCall) {
-		freeze(2*time.Second, f.nodes...)
+	forEachWaitingCall(t, func(f *fixture.Fake, u *fixture.User, call waitingCall) {
+		fixture.Freeze(2*time.Second, f.Nodes...)
 		for limit, want := range map[time.Duration]time.Duration{
 			time.Second: time.Second, time.Nanosecond: 50 * time.Millisecond,
 		} {
 			began := time.Now()
-			f.wantErr(call(f.Context(), u, longWork, redlock.WithMaxWait(limit)), redlock.ErrNoQuorum)
-			f.wantTook(began, want, want)
+			f.WantErr(call(f.Context(), u, longWork, redlock.WithMaxWait(limit)), redlock.ErrNoQuorum)
+			f.WantTook(began, want, want)
 		}
 		time.Sleep(2 * time.Second)
-		f.wantKeys("k", 0)
+		f.WantKeys("k", 0)
 	})
 }
 
 func TestATinyMaxWaitGetsAFreeLock(t *testing.T) {
 	t.Parallel()
-	forEachWaitingCall(t, func(f *fixture, u *user, call waitingCall) {
-		f.wantErr(call(f.Context(), u, longWork, redlock.WithMaxWait(time.Nanosecond)))
+	forEachWaitingCall(t, func(f *fixture.Fake, u *fixture.User, call waitingCall) {
+		f.WantErr(call(f.Context(), u, longWork, redlock.WithMaxWait(time.Nanosecond)))
 	})
 }
 
 func TestATinyMaxWaitFindsTheOnlyFreeSlot(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
-		delayReplies(time.Millisecond, f.nodes...)
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.WarmUp(u)
+		fixture.DelayReplies(time.Millisecond, f.Nodes...)
 		slots := redlock.Slots("k", 16)
 		for _, name := range slots[1:] {
-			f.setKey(name, "other", time.Hour)
+			f.SetKey(name, "other", time.Hour)
 		}
 		for range 10 { // the order of the names is random
-			f.wantErr(u.DoAny(f.Context(), slots, workFor(0), redlock.WithMaxWait(time.Nanosecond)))
+			f.WantErr(u.DoAny(f.Context(), slots, fixture.WorkFor(0),
+				redlock.WithMaxWait(time.Nanosecond)))
 			time.Sleep(time.Second)
 		}
 	})
@@ -126,45 +130,45 @@ func TestATinyMaxWaitFindsTheOnlyFreeSlot(t *testing.T) {
 
 func TestMaxWaitCoversAllNamesTogether(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.setKey("a", "other", 700*time.Millisecond)
-		f.setKey("b", "other", 1400*time.Millisecond)
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.SetKey("a", "other", 700*time.Millisecond)
+		f.SetKey("b", "other", 1400*time.Millisecond)
 		began := time.Now()
-		f.wantErr(u.DoAll(f.Context(), []string{"a", "b"}, withoutLock[[]*redlock.Lock](longWork),
+		f.WantErr(u.DoAll(f.Context(), []string{"a", "b"}, withoutLock[[]*redlock.Lock](longWork),
 			redlock.WithMaxWait(time.Second), redlock.WithMinHold(5*time.Second)), redlock.ErrHeld)
-		f.wantTook(began, time.Second, time.Second)
+		f.WantTook(began, time.Second, time.Second)
 		synctest.Wait()
-		f.wantKeys("a", 0)
+		f.WantKeys("a", 0)
 	})
 }
 
 func TestTheContextStillEndsAWaitWithMaxWait(t *testing.T) {
 	t.Parallel()
-	forEachWaitingCall(t, func(f *fixture, u *user, call waitingCall) {
-		f.setKey("k", "other", time.Hour)
-		f.wantErr(call(f.withTimeout(time.Second), u, longWork, redlock.WithMaxWait(time.Minute)),
+	forEachWaitingCall(t, func(f *fixture.Fake, u *fixture.User, call waitingCall) {
+		f.SetKey("k", "other", time.Hour)
+		f.WantErr(call(f.WithTimeout(time.Second), u, longWork, redlock.WithMaxWait(time.Minute)),
 			redlock.ErrHeld, context.DeadlineExceeded)
 	})
 }
 
 func TestMaxWaitMustBePositive(t *testing.T) {
 	t.Parallel()
-	forEachWaitingCall(t, func(f *fixture, u *user, call waitingCall) {
-		f.wantErr(call(f.Context(), u, longWork, redlock.WithMaxWait(0)), redlock.ErrInvalid)
-		f.wantErr(call(f.Context(), u, longWork, redlock.WithMaxWait(-1)), redlock.ErrInvalid)
+	forEachWaitingCall(t, func(f *fixture.Fake, u *fixture.User, call waitingCall) {
+		f.WantErr(call(f.Context(), u, longWork, redlock.WithMaxWait(0)), redlock.ErrInvalid)
+		f.WantErr(call(f.Context(), u, longWork, redlock.WithMaxWait(-1)), redlock.ErrInvalid)
 	})
 }
 
 func TestARoundThatMaxWaitEndsHasNoErrorOfAContext(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(f *fixture) {
-		var events eventRecorder
-		u := f.user(redlock.Config{Observer: events.observer()})
-		freeze(2*time.Second, f.nodes...)
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
+		var events fixture.EventRecorder
+		u := f.User(redlock.Config{Observer: events.Observer()})
+		fixture.Freeze(2*time.Second, f.Nodes...)
 		_, err := u.Lock(f.Context(), "k", redlock.WithMaxWait(time.Second))
 		wantText(t, err, `redlock: lock "k": no quorum, WithMaxWait reached`+
 			` (the nodes had not decided yet)`)
-		f.wantErr(events.roundLog[0].Err, redlock.ErrNoQuorum)
+		f.WantErr(events.RoundLog[0].Err, redlock.ErrNoQuorum)
 	})
 }

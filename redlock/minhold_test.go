@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -14,16 +15,16 @@ import (
 func TestMinHoldIsShortenedInOneStep(t *testing.T) {
 	t.Parallel()
 	long.Test(t)
-	inBubble(t, 5, func(f *fixture) {
-		a, b := f.user(redlock.Config{TTL: time.Minute}), f.user(redlock.Config{TTL: time.Minute})
-		f.warmUp(b)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{TTL: time.Minute}), f.User(redlock.Config{TTL: time.Minute})
+		f.WarmUp(b)
 		began := time.Now()
-		l := f.mustLock(a, "k", redlock.WithMinHold(10*time.Second))
-		stop := f.contend(b, "k")
+		l := f.MustLock(a, "k", redlock.WithMinHold(10*time.Second))
+		stop := contendFor(f, b, "k")
 		time.Sleep(time.Second)
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(l.Unlock(f.Context()))
 		synctest.Wait()
-		for _, n := range f.nodes {
+		for _, n := range f.Nodes {
 			if left := n.TTL("k"); left != 9*time.Second {
 				f.Errorf("%s: the key has %v left, want the 9 s that are left of WithMinHold", n.Name(), left)
 			}
@@ -32,10 +33,10 @@ func TestMinHoldIsShortenedInOneStep(t *testing.T) {
 			f.Error("the lock is usable after Unlock")
 		}
 		for range 3 { // repeating returns nil and changes nothing
-			f.wantErr(l.Unlock(f.Context()))
+			f.WantErr(l.Unlock(f.Context()))
 			time.Sleep(time.Second)
 		}
-		if left := f.nodes[0].TTL("k"); left != 6*time.Second {
+		if left := f.Nodes[0].TTL("k"); left != 6*time.Second {
 			f.Errorf("three seconds later the key has %v left, want 6 s", left)
 		}
 		time.Sleep(time.Until(began.Add(10*time.Second - time.Millisecond)))
@@ -43,29 +44,29 @@ func TestMinHoldIsShortenedInOneStep(t *testing.T) {
 			f.Errorf("another client won %d times within WithMinHold", wins)
 		}
 		time.Sleep(2 * time.Millisecond)
-		f.wantErr(f.tryLock(b, "k"))
+		f.WantErr(f.TryLock(b, "k"))
 	})
 }
 
 func TestUnlockAfterMinHoldReleasesImmediately(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		l := f.mustLock(a, "k", redlock.WithMinHold(3*time.Second))
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+		l := f.MustLock(a, "k", redlock.WithMinHold(3*time.Second))
 		time.Sleep(time.Minute) // renewed meanwhile
-		f.wantHeld(l)
-		f.wantErr(l.Unlock(f.Context()))
-		f.wantErr(f.tryLock(b, "k"))
+		f.WantHeld(l)
+		f.WantErr(l.Unlock(f.Context()))
+		f.WantErr(f.TryLock(b, "k"))
 	})
 }
 
 // Waiters learn when the lock will be free, and ask neither too early nor too late.
 func TestMinHoldWakesWaitersOnTime(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a, b := f.user(redlock.Config{TTL: time.Minute}), f.user(redlock.Config{TTL: time.Minute})
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{TTL: time.Minute}), f.User(redlock.Config{TTL: time.Minute})
 		began := time.Now()
-		l := f.mustLock(a, "k", redlock.WithMinHold(5*time.Second))
+		l := f.MustLock(a, "k", redlock.WithMinHold(5*time.Second))
 		got := make(chan time.Duration)
 		go func() {
 			if _, err := b.Lock(f.Context(), "k"); err != nil {
@@ -74,7 +75,7 @@ func TestMinHoldWakesWaitersOnTime(t *testing.T) {
 			got <- time.Since(began)
 		}()
 		time.Sleep(500 * time.Millisecond)
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(l.Unlock(f.Context()))
 		if took := <-got; took < 5*time.Second || took > 5010*time.Millisecond {
 			f.Errorf("the waiter got it after %v, want 5 s", took)
 		}
@@ -83,48 +84,48 @@ func TestMinHoldWakesWaitersOnTime(t *testing.T) {
 
 func TestMinHoldAfterAFailedUnlock(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a, b := f.user(redlock.Config{TTL: time.Minute}), f.user(redlock.Config{TTL: time.Minute})
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{TTL: time.Minute}), f.User(redlock.Config{TTL: time.Minute})
 		began := time.Now()
-		l := f.mustLock(a, "k", redlock.WithMinHold(10*time.Second))
-		a.cut(0, 1)
-		f.wantErr(l.Unlock(f.Context()), redlock.ErrNoQuorum)
+		l := f.MustLock(a, "k", redlock.WithMinHold(10*time.Second))
+		a.Cut(0, 1)
+		f.WantErr(l.Unlock(f.Context()), redlock.ErrNoQuorum)
 		time.Sleep(time.Second)
-		a.heal(0, 1)
+		a.Heal(0, 1)
 		time.Sleep(time.Second)
-		f.wantErr(l.Unlock(f.Context()))
-		f.wantErr(f.tryLock(b, "k"), redlock.ErrHeld)
+		f.WantErr(l.Unlock(f.Context()))
+		f.WantErr(f.TryLock(b, "k"), redlock.ErrHeld)
 		time.Sleep(time.Until(began.Add(9900 * time.Millisecond)))
-		f.wantErr(f.tryLock(b, "k"), redlock.ErrHeld)
+		f.WantErr(f.TryLock(b, "k"), redlock.ErrHeld)
 		// A release that was retried in the background counts its expiry from its arrival, which is
 		// two seconds later.
 		time.Sleep(time.Until(began.Add(13 * time.Second)))
-		f.wantErr(f.tryLock(b, "k"))
+		f.WantErr(f.TryLock(b, "k"))
 	})
 }
 
 func TestMinHoldBounds(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{TTL: 10 * time.Second, MaxTTL: time.Minute})
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{TTL: 10 * time.Second, MaxTTL: time.Minute})
 		for _, opts := range [][]redlock.LockOption{
 			{redlock.WithMinHold(0)}, {redlock.WithMinHold(5)}, {redlock.WithMinHold(-time.Second)},
 			{redlock.WithMinHold(10*time.Second + 1)},
 			{redlock.WithMinHold(5 * time.Second), redlock.WithTTL(4 * time.Second)},
 		} {
-			f.wantErr(f.tryLock(u, "k", opts...), redlock.ErrInvalid)
+			f.WantErr(f.TryLock(u, "k", opts...), redlock.ErrInvalid)
 		}
-		l := f.mustLock(u, "k", redlock.WithTTL(20*time.Second), redlock.WithMinHold(20*time.Second))
-		f.wantErr(l.Unlock(f.Context()))
+		l := f.MustLock(u, "k", redlock.WithTTL(20*time.Second), redlock.WithMinHold(20*time.Second))
+		f.WantErr(l.Unlock(f.Context()))
 		synctest.Wait()
-		if left := f.nodes[0].TTL("k"); left != 20*time.Second {
+		if left := f.Nodes[0].TTL("k"); left != 20*time.Second {
 			f.Errorf("the key has %v left, want all of its 20 s", left)
 		}
 		// Fractions of a millisecond are rounded up, so the lock is never free too early.
-		l = f.mustLock(u, "k2", redlock.WithMinHold(1500*time.Microsecond))
-		f.wantErr(l.Unlock(f.Context()))
+		l = f.MustLock(u, "k2", redlock.WithMinHold(1500*time.Microsecond))
+		f.WantErr(l.Unlock(f.Context()))
 		synctest.Wait()
-		if left := fmt.Sprint(f.nodes[0].TTL("k2")); left != "2ms" {
+		if left := fmt.Sprint(f.Nodes[0].TTL("k2")); left != "2ms" {
 			f.Errorf("the key has %s left, want 2ms", left)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -18,47 +19,47 @@ func TestAnyNumberOfNodes(t *testing.T) {
 	for _, n := range []int{1, 2, 5, 6, 7, 9} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, n, func(f *fixture) { f.exerciseLocks((n - 1) / 2) })
+			fixture.InBubble(t, n, func(f *fixture.Fake) { exerciseLocks(f, (n-1)/2) })
 		})
 	}
 }
 
 // exerciseLocks runs every lock operation, with up to spare nodes cut off.
-func (f *fixture) exerciseLocks(spare int) {
-	a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-	f.warmUp(a)
-	f.warmUp(b)
+func exerciseLocks(f *fixture.Fake, spare int) {
+	a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+	f.WarmUp(a)
+	f.WarmUp(b)
 
-	l := f.mustLock(a, "k")
-	f.wantKeys("k", len(f.nodes))
-	err := f.tryLock(b, "k")
-	f.wantErr(err, redlock.ErrHeld)
-	if round := f.roundError(err); round.Nodes != len(f.nodes) || round.Quorum != len(f.nodes)/2+1 {
+	l := f.MustLock(a, "k")
+	f.WantKeys("k", len(f.Nodes))
+	err := f.TryLock(b, "k")
+	f.WantErr(err, redlock.ErrHeld)
+	if round := f.RoundError(err); round.Nodes != len(f.Nodes) || round.Quorum != len(f.Nodes)/2+1 {
 		f.Errorf("a round of %d nodes and a quorum of %d", round.Nodes, round.Quorum)
 	}
-	f.wantErr(l.Extend(f.Context()))
+	f.WantErr(l.Extend(f.Context()))
 	for i := range spare {
-		a.cut(i)
+		a.Cut(i)
 	}
 	time.Sleep(3 * redlock.DefaultTTL) // renewals
-	f.wantHeld(l)
-	f.wantErr(l.Unlock(f.Context()))
+	f.WantHeld(l)
+	f.WantErr(l.Unlock(f.Context()))
 	for i := range spare {
-		a.heal(i)
+		a.Heal(i)
 	}
 	time.Sleep(redlock.DefaultTTL)
-	f.wantKeys("k", 0)
+	f.WantKeys("k", 0)
 
-	next := f.mustLock(b, "k")
+	next := f.MustLock(b, "k")
 	if next.Token() <= l.Token() {
 		f.Errorf("token %d after %d", next.Token(), l.Token())
 	}
-	f.wantErr(next.Unlock(f.Context()))
-	f.wantOneWinner(a, b)
+	f.WantErr(next.Unlock(f.Context()))
+	wantOneWinner(f, a, b)
 }
 
 // wantOneWinner lets the users try concurrently. Exactly one must get the lock.
-func (f *fixture) wantOneWinner(users ...*user) {
+func wantOneWinner(f *fixture.Fake, users ...*fixture.User) {
 	var wg sync.WaitGroup
 	errs := make([]error, len(users))
 	for i, u := range users {
@@ -78,5 +79,5 @@ func (f *fixture) wantOneWinner(users ...*user) {
 		f.Errorf("%d winners, want one", got)
 	}
 	time.Sleep(redlock.DefaultTTL) // renewals repair the loser's nodes
-	f.wantKeys("both", len(f.nodes))
+	f.WantKeys("both", len(f.Nodes))
 }

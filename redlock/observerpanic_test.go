@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -21,10 +22,12 @@ func TestAPanicOfTheObserverLeavesNoLock(t *testing.T) {
 		"Round":  {Round: func(r redlock.Round) { panicAtB(r.Name) }},
 	}
 	minHold := redlock.WithMinHold(5 * time.Second)
-	calls := map[string]func(*fixture, *user) error{
-		"TryLock": func(f *fixture, u *user) error { return f.tryLock(u, "b", minHold) },
-		"Do":      func(f *fixture, u *user) error { return u.Do(f.Context(), "b", workFor(0)) },
-		"DoAll": func(f *fixture, u *user) error {
+	calls := map[string]func(*fixture.Fake, *fixture.User) error{
+		"TryLock": func(f *fixture.Fake, u *fixture.User) error { return f.TryLock(u, "b", minHold) },
+		"Do": func(f *fixture.Fake, u *fixture.User) error {
+			return u.Do(f.Context(), "b", fixture.WorkFor(0))
+		},
+		"DoAll": func(f *fixture.Fake, u *fixture.User) error {
 			return u.DoAll(f.Context(), []string{"a", "b"},
 				func(context.Context, []*redlock.Lock) error { return nil }, minHold)
 		},
@@ -33,16 +36,16 @@ func TestAPanicOfTheObserverLeavesNoLock(t *testing.T) {
 		for method, call := range calls {
 			t.Run(callback+" in "+method, func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 3, func(f *fixture) {
+				fixture.InBubble(t, 3, func(f *fixture.Fake) {
 					defer func() {
 						if got := recover(); got != "wrong labels" {
 							f.Errorf("recovered %v, want the Observer's panic", got)
 						}
 						time.Sleep(time.Second)
-						f.wantKeys("a", 0)
-						f.wantKeys("b", 0)
+						f.WantKeys("a", 0)
+						f.WantKeys("b", 0)
 					}()
-					f.wantErr(call(f, f.user(redlock.Config{Observer: observer})))
+					f.WantErr(call(f, f.User(redlock.Config{Observer: observer})))
 				})
 			})
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -45,9 +46,9 @@ func TestAllInvalidOptionsAreReportedTogether(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				err := f.tryLock(f.user(redlock.Config{MaxTTL: time.Minute}), "k", c.opts...)
-				f.wantErr(err, redlock.ErrInvalid)
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				err := f.TryLock(f.User(redlock.Config{MaxTTL: time.Minute}), "k", c.opts...)
+				f.WantErr(err, redlock.ErrInvalid)
 				wantText(t, err, invalid+strings.Join(c.want, "\n"+invalid))
 			})
 		})
@@ -56,12 +57,12 @@ func TestAllInvalidOptionsAreReportedTogether(t *testing.T) {
 
 func TestAMaxWaitWithoutAUnitWarnsOnce(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(f *fixture) {
-		var logs logBuffer
-		u := f.user(redlock.Config{Logger: logs.logger()})
-		f.use(u, "k", redlock.WithMaxWait(time.Millisecond), redlock.WithMinHold(time.Millisecond))
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
+		var logs fixture.LogBuffer
+		u := f.User(redlock.Config{Logger: logs.Logger()})
+		f.Use(u, "k", redlock.WithMaxWait(time.Millisecond), redlock.WithMinHold(time.Millisecond))
 		for _, name := range []string{"a", "b"} {
-			f.use(u, name, redlock.WithMaxWait(2))
+			f.Use(u, name, redlock.WithMaxWait(2))
 		}
 		got := logs.String()
 		if strings.Count(got, "\n") != 1 || !strings.Contains(got, "option=WithMaxWait value=2ns") {

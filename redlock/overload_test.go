@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -20,9 +21,9 @@ const (
 )
 
 // burst makes burstSize concurrent calls, and returns how many got their lock.
-func (f *fixture) burst(call func(name string) (*redlock.Lock, error)) (got int) {
+func burst(f *fixture.Fake, call func(name string) (*redlock.Lock, error)) (got int) {
 	f.Helper()
-	for _, n := range f.nodes {
+	for _, n := range f.Nodes {
 		n.Faults().ProcessingTime(commandCost)
 	}
 	var locks atomic.Int64
@@ -45,13 +46,13 @@ func (f *fixture) burst(call func(name string) (*redlock.Lock, error)) (got int)
 
 func TestBurstOfLockCallsAllSucceed(t *testing.T) {
 	long.Test(t)
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.WarmUp(u)
 		ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
 		defer cancel()
 		began := time.Now()
-		got := f.burst(func(name string) (*redlock.Lock, error) { return u.Lock(ctx, name) })
+		got := burst(f, func(name string) (*redlock.Lock, error) { return u.Lock(ctx, name) })
 		if took := time.Since(began); got < burstSize || took > 4*burstSize*commandCost {
 			t.Errorf("%d of %d in %v; two commands each take %v", got, burstSize, took,
 				2*burstSize*commandCost)
@@ -63,10 +64,10 @@ func TestBurstOfLockCallsAllSucceed(t *testing.T) {
 // because a call with no time left for an answer is never sent.
 func TestSustainedOverloadWastesNoNodeCapacity(t *testing.T) {
 	long.Test(t)
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
-		for _, n := range f.nodes {
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.WarmUp(u)
+		for _, n := range f.Nodes {
 			n.Faults().ProcessingTime(commandCost)
 		}
 		const offered, seconds = 16000, 3 // per second; the nodes can serve 5,000
@@ -92,11 +93,11 @@ func TestSustainedOverloadWastesNoNodeCapacity(t *testing.T) {
 }
 
 func TestBurstOfTryLockCallsUsesNodeCapacity(t *testing.T) {
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{NodeTimeout: shortTimeout})
-		f.warmUp(u)
-		limit := 2 * shortTimeout
-		got := f.burst(func(name string) (*redlock.Lock, error) {
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{NodeTimeout: fixture.ShortTimeout})
+		f.WarmUp(u)
+		limit := 2 * fixture.ShortTimeout
+		got := burst(f, func(name string) (*redlock.Lock, error) {
 			began := time.Now()
 			l, err := u.TryLock(f.Context(), name)
 			if took := time.Since(began); took > limit {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -27,13 +28,13 @@ func TestACallThatHasSteppedBackEndsLikeAnyOther(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				u, rival := f.userAt(time.Millisecond), f.userAt(time.Millisecond)
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				u, rival := userAt(f, time.Millisecond), userAt(f, time.Millisecond)
 				var all sync.WaitGroup
-				all.Go(func() { f.wantErr(rival.Do(f.Context(), "b", workFor(2*s))) })
-				all.Go(func() { f.wantErr(rival.Do(f.Context(), "c", workFor(4*s))) })
+				all.Go(func() { f.WantErr(rival.Do(f.Context(), "b", fixture.WorkFor(2*s))) })
+				all.Go(func() { f.WantErr(rival.Do(f.Context(), "c", fixture.WorkFor(4*s))) })
 				all.Go(func() {
-					ctx := f.withTimeout(cmp.Or(tc.doAllTimeout, time.Hour))
+					ctx := f.WithTimeout(cmp.Or(tc.doAllTimeout, time.Hour))
 					time.Sleep(s / 2)
 					_ = u.DoAll(ctx, []string{"a", "b", "c"},
 						func(context.Context, []*redlock.Lock) error { return nil })
@@ -43,9 +44,9 @@ func TestACallThatHasSteppedBackEndsLikeAnyOther(t *testing.T) {
 				}
 				time.Sleep(s)
 				began := time.Now()
-				f.wantErr(u.Do(f.withTimeout(cmp.Or(tc.timeout, time.Hour)), "c", workFor(0),
+				f.WantErr(u.Do(f.WithTimeout(cmp.Or(tc.timeout, time.Hour)), "c", fixture.WorkFor(0),
 					redlock.WithMaxWait(cmp.Or(tc.maxWait, time.Hour))), tc.want...)
-				f.wantTook(began, tc.took, tc.took+20*time.Millisecond)
+				f.WantTook(began, tc.took, tc.took+20*time.Millisecond)
 				all.Wait()
 				if n := u.WaitQueues(); n != 0 {
 					f.Errorf("%d wait queues are left", n)

@@ -11,14 +11,15 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
 func TestRenewalKeepsLocksWithoutGoroutines(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.WarmUp(u)
 		var locks []*redlock.Lock
 		before := runtime.NumGoroutine()
 		for i := range 2000 {
@@ -38,8 +39,8 @@ func TestRenewalKeepsLocksWithoutGoroutines(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		for _, l := range locks {
-			f.wantHeld(l)
-			f.wantErr(l.Unlock(f.Context()))
+			f.WantHeld(l)
+			f.WantErr(l.Unlock(f.Context()))
 		}
 		if n := u.HeldLocks(); n != 0 {
 			t.Errorf("the renewer tracks %d locks, want none", n)
@@ -62,7 +63,7 @@ func TestRenewalInterval(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
 				var mu sync.Mutex
 				var at []time.Time
 				c.cfg.Observer = &redlock.Observer{Round: func(x redlock.Round) {
@@ -73,7 +74,7 @@ func TestRenewalInterval(t *testing.T) {
 					}
 				}}
 				began := time.Now()
-				f.mustLock(f.user(c.cfg), "k", c.opts...)
+				f.MustLock(f.User(c.cfg), "k", c.opts...)
 				time.Sleep(time.Minute)
 				mu.Lock()
 				defer mu.Unlock()
@@ -92,34 +93,34 @@ func TestRenewalInterval(t *testing.T) {
 
 func TestWithoutRenewalItEndsUnlessExtended(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		l := f.mustLock(u, "k", redlock.WithoutRenewal())
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		l := f.MustLock(u, "k", redlock.WithoutRenewal())
 		for range 5 {
 			time.Sleep(9800 * time.Millisecond)
-			f.wantHeld(l)
-			f.wantErr(l.Extend(f.Context()))
+			f.WantHeld(l)
+			f.WantErr(l.Extend(f.Context()))
 			if left := l.Remaining(); left != 8398*time.Millisecond {
 				t.Errorf("%v remaining after an extend, want the full 8.398s", left)
 			}
 		}
 		began := time.Now()
 		<-l.Lost()
-		f.wantTook(began, 9898*time.Millisecond, redlock.DefaultTTL)
-		f.wantLost(l)
+		f.WantTook(began, 9898*time.Millisecond, redlock.DefaultTTL)
+		f.WantLost(l)
 	})
 }
 
 func TestWithoutRenewalTheKeysExpireWithTheirTTL(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		var events eventRecorder
-		u := f.user(redlock.Config{Observer: events.observer()})
-		l := f.mustLock(u, "k", redlock.WithoutRenewal())
-		before := events.rounds()
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		var events fixture.EventRecorder
+		u := f.User(redlock.Config{Observer: events.Observer()})
+		l := f.MustLock(u, "k", redlock.WithoutRenewal())
+		before := events.Rounds()
 		time.Sleep(9800 * time.Millisecond)
-		f.wantHeld(l)
-		if left, rounds := f.nodes[0].TTL("k"), events.rounds()-before; !near(left,
+		f.WantHeld(l)
+		if left, rounds := f.Nodes[0].TTL("k"), events.Rounds()-before; !fixture.Near(left,
 			200*time.Millisecond) || rounds != 2 {
 			f.Errorf("the key has %v left after %d rounds, want 200ms and 2", left, rounds)
 		}
@@ -128,12 +129,12 @@ func TestWithoutRenewalTheKeysExpireWithTheirTTL(t *testing.T) {
 
 func TestALockThatRunsOutBlamesNoHealthyNode(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.warmUser()
-		delayReplies(30*time.Millisecond, f.nodes...)
-		l := f.mustLock(u, "k", redlock.WithoutRenewal(), redlock.WithTTL(time.Second))
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := warmUser(f)
+		fixture.DelayReplies(30*time.Millisecond, f.Nodes...)
+		l := f.MustLock(u, "k", redlock.WithoutRenewal(), redlock.WithTTL(time.Second))
 		<-l.Lost()
-		if errs := f.roundError(context.Cause(l.Context())).Errs; len(errs) > 0 {
+		if errs := f.RoundError(context.Cause(l.Context())).Errs; len(errs) > 0 {
 			f.Errorf("got the errors %v, want none", errs)
 		}
 	})
@@ -146,14 +147,14 @@ func TestMaxHoldEndsTheContextBeforeTheLock(t *testing.T) {
 		time.Minute} {
 		t.Run(hold.String(), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				var events eventRecorder
-				a := f.user(redlock.Config{Observer: events.observer()})
-				b := f.user(redlock.Config{})
-				f.warmUp(a)
-				f.warmUp(b)
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				var events fixture.EventRecorder
+				a := f.User(redlock.Config{Observer: events.Observer()})
+				b := f.User(redlock.Config{})
+				f.WarmUp(a)
+				f.WarmUp(b)
 				began := time.Now()
-				l := f.mustLock(a, "k", redlock.WithMaxHold(hold))
+				l := f.MustLock(a, "k", redlock.WithMaxHold(hold))
 				otherWon := make(chan time.Time, 1)
 				go func() {
 					if _, err := b.Lock(f.Context(), "k"); err != nil {
@@ -162,8 +163,8 @@ func TestMaxHoldEndsTheContextBeforeTheLock(t *testing.T) {
 					otherWon <- time.Now()
 				}()
 				<-l.Context().Done()
-				f.wantTook(began, hold*9/10-200*time.Millisecond, hold-2*time.Millisecond)
-				f.wantLost(l)
+				f.WantTook(began, hold*9/10-200*time.Millisecond, hold-2*time.Millisecond)
+				f.WantLost(l)
 				ended := time.Now()
 				won := <-otherWon
 				if !won.After(ended) || won.Sub(began) > hold+50*time.Millisecond {
@@ -171,10 +172,10 @@ func TestMaxHoldEndsTheContextBeforeTheLock(t *testing.T) {
 						won.Sub(began), ended.Sub(began), hold)
 				}
 				synctest.Wait()
-				if n := len(events.losses()); n != 1 {
+				if n := len(events.Losses()); n != 1 {
 					t.Errorf("%d losses reported, want 1", n)
 				}
-				f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
+				f.WantErr(l.Extend(f.Context()), redlock.ErrLost)
 			})
 		})
 	}
@@ -184,26 +185,26 @@ func TestMaxHoldEndsTheContextBeforeTheLock(t *testing.T) {
 // same process was never renewed.
 func TestALockAfterALostOneIsRenewed(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		var events eventRecorder
-		a := f.user(redlock.Config{TTL: time.Second, Observer: events.observer()})
-		b := f.user(redlock.Config{TTL: time.Second})
-		first := f.mustLock(a, "k")
-		a.cut(0, 1, 2, 3, 4)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		var events fixture.EventRecorder
+		a := f.User(redlock.Config{TTL: time.Second, Observer: events.Observer()})
+		b := f.User(redlock.Config{TTL: time.Second})
+		first := f.MustLock(a, "k")
+		a.Cut(0, 1, 2, 3, 4)
 		<-first.Lost()
-		a.heal(0, 1, 2, 3, 4)
-		second, err := a.Lock(f.withTimeout(10*time.Second), "k")
+		a.Heal(0, 1, 2, 3, 4)
+		second, err := a.Lock(f.WithTimeout(10*time.Second), "k")
 		if err != nil {
 			t.Fatal(err)
 		}
 		otherErr := make(chan error, 1)
 		go func() {
-			_, err := b.Lock(f.withTimeout(4*time.Second), "k")
+			_, err := b.Lock(f.WithTimeout(4*time.Second), "k")
 			otherErr <- err
 		}()
-		f.wantErr(<-otherErr, redlock.ErrHeld, context.DeadlineExceeded)
-		f.wantHeld(second)
-		if n := len(events.losses()); n != 1 {
+		f.WantErr(<-otherErr, redlock.ErrHeld, context.DeadlineExceeded)
+		f.WantHeld(second)
+		if n := len(events.Losses()); n != 1 {
 			t.Errorf("%d losses reported, want 1", n)
 		}
 	})
@@ -221,21 +222,21 @@ func TestAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 	} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(f *fixture) {
-				var events eventRecorder
-				u := f.user(redlock.Config{TTL: 3 * time.Second, Observer: events.observer()})
-				l := f.mustLock(u, "k")
+			fixture.InBubble(t, 5, func(f *fixture.Fake) {
+				var events fixture.EventRecorder
+				u := f.User(redlock.Config{TTL: 3 * time.Second, Observer: events.Observer()})
+				l := f.MustLock(u, "k")
 				time.Sleep(700 * time.Millisecond)
-				for _, n := range f.nodes[:3] {
+				for _, n := range f.Nodes[:3] {
 					set(n, true)
 				}
 				time.Sleep(700 * time.Millisecond)
-				for _, n := range f.nodes[:3] {
+				for _, n := range f.Nodes[:3] {
 					set(n, false)
 				}
 				time.Sleep(time.Minute)
-				f.wantHeld(l)
-				if n := len(events.losses()); n != 0 {
+				f.WantHeld(l)
+				if n := len(events.Losses()); n != 0 {
 					t.Errorf("%d losses reported, want none", n)
 				}
 			})
@@ -246,18 +247,18 @@ func TestAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 // redis/rueidis #923: each renewal was timed from the last wake-up, so small delays added up.
 func TestLagOfRenewalsDoesNotAddUp(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
 		const ttl, renewals = 3 * time.Second, 500
 		var tried atomic.Int64
-		u := f.user(redlock.Config{TTL: ttl, Observer: &redlock.Observer{
+		u := f.User(redlock.Config{TTL: ttl, Observer: &redlock.Observer{
 			Round: func(x redlock.Round) {
 				if x.Op == "extend" {
 					tried.Add(1)
 				}
 			}}})
-		l := f.mustLock(u, "k")
+		l := f.MustLock(u, "k")
 		// Late answers delay each renewal a little. These delays must not add up.
-		delayReplies(90*time.Millisecond, f.nodes...)
+		fixture.DelayReplies(90*time.Millisecond, f.Nodes...)
 		began := time.Now()
 		for time.Since(began) < renewals*ttl/3 {
 			time.Sleep(ttl / 3)
@@ -268,20 +269,20 @@ func TestLagOfRenewalsDoesNotAddUp(t *testing.T) {
 		if n := tried.Load(); n < renewals-2 || n > renewals+2 {
 			t.Errorf("%d renewals, want about %d", n, renewals)
 		}
-		f.wantHeld(l)
+		f.WantHeld(l)
 	})
 }
 
 func TestNoRenewalStartsWithoutRenewalOrBesideAnother(t *testing.T) {
 	t.Parallel()
 	for want, opts := range [][]redlock.LockOption{{redlock.WithoutRenewal()}, nil} {
-		inBubble(t, 1, func(f *fixture) {
-			l := f.mustLock(f.user(redlock.Config{RenewEvery: time.Second}), "k", opts...)
-			delayReplies(100*time.Millisecond, f.nodes...)
+		fixture.InBubble(t, 1, func(f *fixture.Fake) {
+			l := f.MustLock(f.User(redlock.Config{RenewEvery: time.Second}), "k", opts...)
+			fixture.DelayReplies(100*time.Millisecond, f.Nodes...)
 			time.Sleep(1050 * time.Millisecond)
 			l.OnDue()
 			time.Sleep(500 * time.Millisecond)
-			if got := f.nodes[0].Count("extend"); got != want {
+			if got := f.Nodes[0].Count("extend"); got != want {
 				f.Errorf("got %d extends, want %d", got, want)
 			}
 		})

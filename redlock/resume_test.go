@@ -8,13 +8,16 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // handOn detaches a lock, and lets u resume it, which must succeed.
-func (f *fixture) handOn(l *redlock.Lock, u *user, opts ...redlock.LockOption) *redlock.Lock {
+func handOn(
+	f *fixture.Fake, l *redlock.Lock, u *fixture.User, opts ...redlock.LockOption,
+) *redlock.Lock {
 	f.Helper()
-	resumed, err := u.Resume(f.Context(), f.detach(l), opts...)
+	resumed, err := u.Resume(f.Context(), f.Detach(l), opts...)
 	if err != nil {
 		f.Fatalf("Resume: %v", err)
 	}
@@ -24,16 +27,16 @@ func (f *fixture) handOn(l *redlock.Lock, u *user, opts ...redlock.LockOption) *
 func TestLateRequestsOfResumeLeaveWhatExtendForHasPromised(t *testing.T) {
 	t.Parallel()
 	for _, oldTTL := range []time.Duration{redlock.DefaultTTL, 30 * time.Second} {
-		inBubble(t, 1, func(f *fixture) {
-			u := f.user(redlock.Config{MaxTTL: oldTTL})
-			l := f.mustLock(u, "k", redlock.WithTTL(oldTTL))
-			f.nodes[0].Faults().Repeat(fakenode.Repeats(1, 1, 2*time.Second, 3*time.Second))
-			l = f.handOn(l, u, redlock.WithoutRenewal(), redlock.WithMaxHold(2*time.Second))
+		fixture.InBubble(t, 1, func(f *fixture.Fake) {
+			u := f.User(redlock.Config{MaxTTL: oldTTL})
+			l := f.MustLock(u, "k", redlock.WithTTL(oldTTL))
+			f.Nodes[0].Faults().Repeat(fakenode.Repeats(1, 1, 2*time.Second, 3*time.Second))
+			l = handOn(f, l, u, redlock.WithoutRenewal(), redlock.WithMaxHold(2*time.Second))
 			time.Sleep(time.Second)
-			f.nodes[0].Faults().Clear()
-			f.wantErr(l.ExtendFor(f.Context(), redlock.DefaultTTL))
+			f.Nodes[0].Faults().Clear()
+			f.WantErr(l.ExtendFor(f.Context(), redlock.DefaultTTL))
 			time.Sleep(3 * time.Second)
-			if left := f.nodes[0].TTL("k"); left < l.Remaining() || left > redlock.DefaultTTL {
+			if left := f.Nodes[0].TTL("k"); left < l.Remaining() || left > redlock.DefaultTTL {
 				f.Errorf("old TTL %v: the key has %v left, want between the validity, %v, and the TTL",
 					oldTTL, left, l.Remaining())
 			}
@@ -50,16 +53,16 @@ func TestAResumedLockFreesItsNameAtItsLimit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-				l := f.handOn(f.mustLock(a, "k"), a,
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+				l := handOn(f, f.MustLock(a, "k"), a,
 					redlock.WithMaxHold(3*time.Second), redlock.WithMinHold(c.minHold))
 				began := time.Now()
 				if c.extendFor > 0 {
-					f.wantErr(l.ExtendFor(f.Context(), c.extendFor))
+					f.WantErr(l.ExtendFor(f.Context(), c.extendFor))
 				}
-				<-f.lockInBackground(b, "k")
-				f.wantTook(began, c.want, c.want+100*time.Millisecond)
+				<-f.LockInBackground(b, "k")
+				f.WantTook(began, c.want, c.want+100*time.Millisecond)
 			})
 		})
 	}
@@ -71,19 +74,19 @@ func TestALockThatIsHandedOnSurvivesTheFailureOfEachNode(t *testing.T) {
 	for first := range 3 {
 		t.Run(fmt.Sprint("first=", first), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				delayReplies(2*time.Millisecond, f.nodes[2])
-				u := f.user(redlock.Config{})
-				l := f.mustLock(u, "k")
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				fixture.DelayReplies(2*time.Millisecond, f.Nodes[2])
+				u := f.User(redlock.Config{})
+				l := f.MustLock(u, "k")
 				handOnOften := func() {
 					for range 4 {
 						time.Sleep(time.Second)
-						l = f.handOn(l, u)
+						l = handOn(f, l, u)
 					}
 					time.Sleep(time.Second)
 				}
-				for i := range f.nodes {
-					faults := f.nodes[(first+i)%len(f.nodes)].Faults()
+				for i := range f.Nodes {
+					faults := f.Nodes[(first+i)%len(f.Nodes)].Faults()
 					handOnOften()
 					faults.Down(true)
 					handOnOften()
@@ -96,14 +99,14 @@ func TestALockThatIsHandedOnSurvivesTheFailureOfEachNode(t *testing.T) {
 
 func TestAHandleKeepsANodeThatHasMissedOneRenewal(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a, b := f.warmUser(), f.warmUser()
-		l := f.mustLock(a, "k", redlock.WithoutRenewal())
-		a.cut(2)
-		f.wantErr(l.Extend(f.Context()))
-		time.Sleep(2 * defaultTimeout)
-		b.cut(0)
-		f.wantHeld(f.handOn(l, b))
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a, b := warmUser(f), warmUser(f)
+		l := f.MustLock(a, "k", redlock.WithoutRenewal())
+		a.Cut(2)
+		f.WantErr(l.Extend(f.Context()))
+		time.Sleep(2 * fixture.DefaultTimeout)
+		b.Cut(0)
+		f.WantHeld(handOn(f, l, b))
 	})
 }
 
@@ -124,17 +127,17 @@ func snapshot(nodes ...*fakenode.Node) (restore func()) {
 func TestAUsedHandleFromASnapshotGivesNoSecondHolder(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
-		inBubble(t, nodes, func(f *fixture) {
-			a, b := f.warmUser(), f.warmUser()
-			handle := f.detach(f.mustLock(a, "k"))
-			restore := snapshot(f.nodes...)
+		fixture.InBubble(t, nodes, func(f *fixture.Fake) {
+			a, b := warmUser(f), warmUser(f)
+			handle := f.Detach(f.MustLock(a, "k"))
+			restore := snapshot(f.Nodes...)
 			first, err := a.Resume(f.Context(), handle)
-			f.wantErr(err)
+			f.WantErr(err)
 			synctest.Wait()
 			restore()
 			second, err := b.Resume(f.Context(), handle)
-			f.wantErr(err)
-			f.wantAtMostOneValid(first, second)
+			f.WantErr(err)
+			f.WantAtMostOneValid(first, second)
 		})
 	}
 }
@@ -143,35 +146,35 @@ func TestAUsedHandleFromASnapshotGivesNoSecondHolder(t *testing.T) {
 func TestResumeWaitsForTheLargestMaxTTL(t *testing.T) {
 	t.Parallel()
 	for _, slow := range []int{0, 1} {
-		inBubble(t, 3, func(f *fixture) {
-			a, long := f.warmUser(), f.user(redlock.Config{TTL: time.Minute})
-			handle := f.detach(f.mustLock(a, "k"))
-			for _, n := range f.nodes {
+		fixture.InBubble(t, 3, func(f *fixture.Fake) {
+			a, long := warmUser(f), f.User(redlock.Config{TTL: time.Minute})
+			handle := f.Detach(f.MustLock(a, "k"))
+			for _, n := range f.Nodes {
 				owner, _ := n.Get("k")
 				n.Set("k", owner, time.Minute)
 			}
-			restore := snapshot(f.nodes[0])
-			long.cut(1)
+			restore := snapshot(f.Nodes[0])
+			long.Cut(1)
 			first, err := long.Resume(f.Context(), handle)
-			f.wantErr(err)
-			long.cut(0, 2)
+			f.WantErr(err)
+			long.Cut(0, 2)
 			restore()
-			a.cut(1, 2)
+			a.Cut(1, 2)
 			_, _ = a.TryLock(f.Context(), "starts the quarantine")
 			time.Sleep(12 * time.Second)
-			f.nodes[1].SetHash("ql:node", f.withMaxTTL(f.nodes[1], time.Minute), 0)
-			b := f.user(redlock.Config{})
-			b.cut(2)
-			b.links[slow].Faults().DelayReplies(fakenode.Fixed(5 * time.Millisecond))
+			f.Nodes[1].SetHash("ql:node", withMaxTTL(f.Nodes[1], time.Minute), 0)
+			b := f.User(redlock.Config{})
+			b.Cut(2)
+			b.Links[slow].Faults().DelayReplies(fakenode.Fixed(5 * time.Millisecond))
 			second, _ := b.Resume(f.Context(), handle, redlock.WithMaxWait(time.Second))
-			f.wantHeld(first)
-			f.wantAtMostOneValid(first, second)
+			f.WantHeld(first)
+			f.WantAtMostOneValid(first, second)
 		})
 	}
 }
 
 // withMaxTTL returns the fields of a node's ql:node, as if a client with this MaxTTL had used it.
-func (*fixture) withMaxTTL(n *fakenode.Node, maxTTL time.Duration) map[string]string {
+func withMaxTTL(n *fakenode.Node, maxTTL time.Duration) map[string]string {
 	fields := n.Hash("ql:node")
 	fields["max"] = fmt.Sprint(maxTTL.Milliseconds())
 	return fields
@@ -180,20 +183,20 @@ func (*fixture) withMaxTTL(n *fakenode.Node, maxTTL time.Duration) map[string]st
 func TestAHandleOutlastsARestart(t *testing.T) {
 	t.Parallel()
 	for _, ttl := range []time.Duration{redlock.DefaultTTL, 300 * time.Millisecond} {
-		inBubble(t, 3, func(f *fixture) {
-			u := f.warmUser()
-			l := f.mustLock(u, "k", redlock.WithTTL(ttl))
-			handle := f.detach(l)
+		fixture.InBubble(t, 3, func(f *fixture.Fake) {
+			u := warmUser(f)
+			l := f.MustLock(u, "k", redlock.WithTTL(ttl))
+			handle := f.Detach(l)
 			time.Sleep(ttl / 2)
-			snapshot(f.nodes...)()
-			rival, began := f.lockInBackground(u, "k"), time.Now()
+			snapshot(f.Nodes...)()
+			rival, began := f.LockInBackground(u, "k"), time.Now()
 			resumed, err := u.Resume(f.Context(), handle, redlock.WithTTL(ttl))
-			f.wantErr(err)
-			f.wantTook(began, redlock.DefaultTTL, redlock.DefaultTTL+time.Second)
+			f.WantErr(err)
+			f.WantTook(began, redlock.DefaultTTL, redlock.DefaultTTL+time.Second)
 			if resumed.Token() != l.Token() {
 				f.Errorf("got the token %d, want %d", resumed.Token(), l.Token())
 			}
-			f.wantErr(resumed.Unlock(f.Context()))
+			f.WantErr(resumed.Unlock(f.Context()))
 			<-rival
 		})
 	}
@@ -201,33 +204,33 @@ func TestAHandleOutlastsARestart(t *testing.T) {
 
 func TestTheWaitOfResumeEndsAndLeavesTheHandleUsable(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a, b := f.warmUser(), f.warmUser()
-		handle := f.detach(f.mustLock(a, "k"))
-		snapshot(f.nodes[:2]...)()
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a, b := warmUser(f), warmUser(f)
+		handle := f.Detach(f.MustLock(a, "k"))
+		snapshot(f.Nodes[:2]...)()
 		began := time.Now()
 		_, err := a.Resume(f.Context(), handle, redlock.WithMaxWait(time.Second))
-		f.wantErr(err, redlock.ErrNoQuorum)
-		_, err = a.Resume(f.withTimeout(1500*time.Millisecond), handle)
-		f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+		f.WantErr(err, redlock.ErrNoQuorum)
+		_, err = a.Resume(f.WithTimeout(1500*time.Millisecond), handle)
+		f.WantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 		time.AfterFunc(1500*time.Millisecond, func() { a.Close() })
 		_, err = a.Resume(f.Context(), handle)
-		f.wantErr(err, redlock.ErrClosed)
-		f.wantTook(began, 4*time.Second, 4100*time.Millisecond)
+		f.WantErr(err, redlock.ErrClosed)
+		f.WantTook(began, 4*time.Second, 4100*time.Millisecond)
 		_, err = b.Resume(f.Context(), handle)
-		f.wantErr(err)
+		f.WantErr(err)
 	})
 }
 
 func TestResumeDoesNotWaitForNodesThatHaveLostTheKey(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(f *fixture) {
-		u := f.warmUser()
-		handle := f.detach(f.mustLock(u, "k"))
-		f.nodes[0].RestartEmpty()
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
+		u := warmUser(f)
+		handle := f.Detach(f.MustLock(u, "k"))
+		f.Nodes[0].RestartEmpty()
 		began := time.Now()
 		_, err := u.Resume(f.Context(), handle)
-		f.wantErr(err, redlock.ErrLost)
-		f.wantTook(began, 0, 100*time.Millisecond)
+		f.WantErr(err, redlock.ErrLost)
+		f.WantTook(began, 0, 100*time.Millisecond)
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -28,17 +29,17 @@ var specDrift = vote.Drift(specTTL, 0.16)
 // does not exist.
 func TestSpecSingleInstanceAcquire(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(f *fixture) {
-		a, b := f.user(redlock.Config{Identity: "a"}), f.user(redlock.Config{Identity: "b"})
-		f.mustLock(a, "k")
-		value := f.keysOf("k")[0]
-		if vote.Identity(value) != "a" || f.nodes[0].TTL("k") != specTTL {
-			t.Errorf("key %q for %v, want a's for %v", value, f.nodes[0].TTL("k"), specTTL)
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{Identity: "a"}), f.User(redlock.Config{Identity: "b"})
+		f.MustLock(a, "k")
+		value := f.KeysOf("k")[0]
+		if vote.Identity(value) != "a" || f.Nodes[0].TTL("k") != specTTL {
+			t.Errorf("key %q for %v, want a's for %v", value, f.Nodes[0].TTL("k"), specTTL)
 		}
-		f.wantErr(f.tryLock(b, "k"), redlock.ErrHeld)
-		if got := f.keysOf("k")[0]; got != value || f.nodes[0].TTL("k") != specTTL {
+		f.WantErr(f.TryLock(b, "k"), redlock.ErrHeld)
+		if got := f.KeysOf("k")[0]; got != value || f.Nodes[0].TTL("k") != specTTL {
 			t.Errorf("after the other client's try: key %q for %v, want it unchanged", got,
-				f.nodes[0].TTL("k"))
+				f.Nodes[0].TTL("k"))
 		}
 	})
 }
@@ -48,30 +49,30 @@ func TestSpecSingleInstanceAcquire(t *testing.T) {
 // validity time, and later remove the lock, that was already acquired by some other client".
 func TestSpecSingleInstanceReleaseOfAnotherClientsKey(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(f *fixture) {
-		a, b := f.user(redlock.Config{Identity: "a"}), f.user(redlock.Config{Identity: "b"})
-		l := f.mustLock(a, "k", redlock.WithoutRenewal())
-		a.cut(0)
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{Identity: "a"}), f.User(redlock.Config{Identity: "b"})
+		l := f.MustLock(a, "k", redlock.WithoutRenewal())
+		a.Cut(0)
 		time.Sleep(specTTL + time.Second)
-		other := f.mustLock(b, "k")
-		a.heal(0)
+		other := f.MustLock(b, "k")
+		a.Heal(0)
 		time.Sleep(specTTL/4 + time.Second) // the requests that were lost have timed out
-		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld)
-		f.wantKeys("k", 1)
-		f.wantHeld(other)
+		f.WantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld)
+		f.WantKeys("k", 1)
+		f.WantHeld(other)
 	})
 }
 
 // "1. It gets the current time": the validity counts from before the first byte was sent.
 func TestSpecStep1ValidityCountsFromTheStart(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a := f.user(redlock.Config{})
-		f.warmUp(a)
-		delayReplies(90*time.Millisecond, f.nodes...)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a := f.User(redlock.Config{})
+		f.WarmUp(a)
+		fixture.DelayReplies(90*time.Millisecond, f.Nodes...)
 		began := time.Now()
 		l, err := a.TryLock(f.Context(), "k", redlock.WithoutRenewal())
-		f.wantErr(err)
+		f.WantErr(err)
 		if took := time.Since(began); took != 90*time.Millisecond {
 			t.Fatalf("the round took %v, want 90ms", took)
 		}
@@ -83,7 +84,7 @@ func TestSpecStep1ValidityCountsFromTheStart(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		began = time.Now()
-		f.wantErr(l.Extend(f.Context()))
+		f.WantErr(l.Extend(f.Context()))
 		if got, want := l.Until(), began.Add(specTTL-specDrift); !got.Equal(want) {
 			t.Errorf("extended until %v, want %v: an extension, too, counts from its start", got, want)
 		}
@@ -94,17 +95,17 @@ func TestSpecStep1ValidityCountsFromTheStart(t *testing.T) {
 // in all the instances." And a later acquisition uses another value.
 func TestSpecStep2SameValueOnAllNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a := f.user(redlock.Config{})
-		first := f.mustLock(a, "k")
-		values := f.keysOf("k")
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a := f.User(redlock.Config{})
+		first := f.MustLock(a, "k")
+		values := f.KeysOf("k")
 		if len(slices.Compact(slices.Clone(values))) != 1 || values[0] == "" {
 			t.Errorf("values %q, want the same on all nodes", values)
 		}
-		f.wantErr(first.Unlock(f.Context()))
+		f.WantErr(first.Unlock(f.Context()))
 		synctest.Wait()
-		f.mustLock(a, "k")
-		if again := f.keysOf("k"); again[0] == values[0] {
+		f.MustLock(a, "k")
+		if again := f.KeysOf("k"); again[0] == values[0] {
 			t.Errorf("two acquisitions with one value, %q", again[0])
 		}
 	})
@@ -119,15 +120,15 @@ func TestSpecStep2SameValueOnAllNodes(t *testing.T) {
 // for the dead nodes.
 func TestSpecStep2UnavailableNodesCostNothing(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a := f.user(redlock.Config{})
-		f.warmUp(a)
-		a.cut(1, 3)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a := f.User(redlock.Config{})
+		f.WarmUp(a)
+		a.Cut(1, 3)
 		began := time.Now()
-		l := f.mustLock(a, "k")
-		f.wantTook(began, 0, 0)
-		f.wantErr(l.Unlock(f.Context()))
-		f.wantTook(began, 0, 0)
+		l := f.MustLock(a, "k")
+		f.WantTook(began, 0, 0)
+		f.WantErr(l.Unlock(f.Context()))
+		f.WantTook(began, 0, 0)
 	})
 }
 
@@ -139,18 +140,18 @@ func TestSpecStep3MajorityOfAllNodes(t *testing.T) {
 		for up := range n + 1 {
 			t.Run(fmt.Sprintf("nodes=%d/up=%d", n, up), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, n, func(f *fixture) {
-					a := f.user(redlock.Config{})
-					for _, node := range f.nodes[up:] {
+				fixture.InBubble(t, n, func(f *fixture.Fake) {
+					a := f.User(redlock.Config{})
+					for _, node := range f.Nodes[up:] {
 						node.Faults().Down(true)
 					}
 					l, err := a.TryLock(f.Context(), "k")
 					if 2*up <= n {
-						f.wantErr(err, redlock.ErrNoQuorum)
+						f.WantErr(err, redlock.ErrNoQuorum)
 						return
 					}
-					f.wantErr(err)
-					f.wantHeld(l)
+					f.WantErr(err)
+					f.WantHeld(l)
 				})
 			})
 		}
@@ -161,14 +162,14 @@ func TestSpecStep3MajorityOfAllNodes(t *testing.T) {
 // that took longer, because the machine was suspended meanwhile, is a failure.
 func TestSpecStep3RoundLongerThanValidity(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a := f.user(redlock.Config{DisableRestartGuard: true})
-		f.warmUp(a)
-		delayReplies(50*time.Millisecond, f.nodes...)
-		time.AfterFunc(25*time.Millisecond, func() { a.clock.stepWall(specTTL) })
-		f.wantErr(f.tryLock(a, "k"), redlock.ErrNoQuorum)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a := f.User(redlock.Config{DisableRestartGuard: true})
+		f.WarmUp(a)
+		fixture.DelayReplies(50*time.Millisecond, f.Nodes...)
+		time.AfterFunc(25*time.Millisecond, func() { a.Clock.StepWall(specTTL) })
+		f.WantErr(f.TryLock(a, "k"), redlock.ErrNoQuorum)
 		time.Sleep(time.Second)
-		f.wantKeys("k", 0)
+		f.WantKeys("k", 0)
 	})
 }
 
@@ -178,18 +179,18 @@ func TestSpecStep3RoundLongerThanValidity(t *testing.T) {
 // SPSCommerce/redlock-py #3: a sign error added the drift allowance to the validity.
 func TestSpecStep4ValidityShrinks(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		l := f.mustLock(u, "k", redlock.WithoutRenewal())
-		u.cut(0, 1, 2) // or the nodes would confirm the rest of the TTL
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		l := f.MustLock(u, "k", redlock.WithoutRenewal())
+		u.Cut(0, 1, 2) // or the nodes would confirm the rest of the TTL
 		for elapsed := time.Duration(0); elapsed < specTTL-specDrift; elapsed += time.Second {
 			if got, want := l.Remaining(), specTTL-specDrift-elapsed; got != want {
 				t.Fatalf("after %v: %v remaining, want %v", elapsed, got, want)
 			}
-			f.wantHeld(l)
+			f.WantHeld(l)
 			time.Sleep(time.Second)
 		}
-		f.wantLost(l)
+		f.WantLost(l)
 	})
 }
 
@@ -197,35 +198,35 @@ func TestSpecStep4ValidityShrinks(t *testing.T) {
 // instances (even the instances it believed it was not able to lock)."
 func TestSpecStep5FailureUnlocksAllNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a := f.user(redlock.Config{NodeTimeout: shortTimeout})
-		f.warmUp(a)
-		for _, n := range f.nodes[:3] { // they lock, and their replies are lost
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a := f.User(redlock.Config{NodeTimeout: fixture.ShortTimeout})
+		f.WarmUp(a)
+		for _, n := range f.Nodes[:3] { // they lock, and their replies are lost
 			n.Faults().LoseReplies(fakenode.Next(1))
 		}
-		ctx := f.withTimeout(50 * time.Millisecond)
+		ctx := f.WithTimeout(50 * time.Millisecond)
 		_, err := a.TryLock(ctx, "k")
-		f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+		f.WantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 		synctest.Wait()
-		f.wantKeys("k", 3)
+		f.WantKeys("k", 3)
 		time.Sleep(2 * time.Second)
-		f.wantKeys("k", 0)
+		f.WantKeys("k", 0)
 	})
 }
 
 // The same applies if another client has the majority, and this client got a minority.
 func TestSpecStep5RefusalUnlocksTheRest(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a, b := f.user(redlock.Config{Identity: "a"}), f.user(redlock.Config{Identity: "b"})
-		f.warmUp(a)
-		f.warmUp(b)
-		a.cut(3, 4)
-		f.mustLock(a, "k")
-		delayReplies(50*time.Millisecond, f.nodes[3:]...)
-		f.wantErr(f.tryLock(b, "k"), redlock.ErrHeld)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{Identity: "a"}), f.User(redlock.Config{Identity: "b"})
+		f.WarmUp(a)
+		f.WarmUp(b)
+		a.Cut(3, 4)
+		f.MustLock(a, "k")
+		fixture.DelayReplies(50*time.Millisecond, f.Nodes[3:]...)
+		f.WantErr(f.TryLock(b, "k"), redlock.ErrHeld)
 		time.Sleep(time.Second)
-		for i, value := range f.keysOf("k") {
+		for i, value := range f.KeysOf("k") {
 			if value != "" && vote.Identity(value) != "a" {
 				t.Errorf("node %d: %q is left behind, and b has no lock", i, value)
 			}
@@ -242,15 +243,15 @@ func TestSpecRetrySplitVotesFindAWinner(t *testing.T) {
 	for _, contenders := range []int{2, 3, 5, 10} {
 		t.Run(fmt.Sprintf("contenders=%d", contenders), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(f *fixture) {
-				for i, n := range f.nodes {
+			fixture.InBubble(t, 5, func(f *fixture.Fake) {
+				for i, n := range f.Nodes {
 					n.Faults().DelayRequests(fakenode.Jitter(uint64(i), 0, 2*time.Millisecond))
 					n.Faults().DelayReplies(fakenode.Jitter(uint64(i)+9, 0, 2*time.Millisecond))
 				}
-				var users []*user
+				var users []*fixture.User
 				for range contenders {
-					users = append(users, f.user(redlock.Config{}))
-					f.warmUp(users[len(users)-1])
+					users = append(users, f.User(redlock.Config{}))
+					f.WarmUp(users[len(users)-1])
 				}
 				for election := range 20 {
 					name := fmt.Sprint("k", election)
@@ -279,20 +280,20 @@ func TestSpecRetrySplitVotesFindAWinner(t *testing.T) {
 // A contender that has yielded tries again, because the contender that it yielded to may never win.
 func TestSpecRetryAfterAYield(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a := f.user(redlock.Config{})
-		f.warmUp(a)
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a := f.User(redlock.Config{})
+		f.WarmUp(a)
 		// Two higher-ranked contenders hold one node each, and then release it.
-		f.nodes[0].Set("k", "ql1:x/!", time.Minute)
-		f.nodes[1].Set("k", "ql1:y/!!", time.Minute)
+		f.Nodes[0].Set("k", "ql1:x/!", time.Minute)
+		f.Nodes[1].Set("k", "ql1:y/!!", time.Minute)
 		time.AfterFunc(time.Millisecond, func() {
-			f.nodes[0].Delete("k")
-			f.nodes[1].Delete("k")
+			f.Nodes[0].Delete("k")
+			f.Nodes[1].Delete("k")
 		})
 		l, err := a.TryLock(f.Context(), "k")
-		f.wantErr(err)
-		f.wantHeld(l)
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(err)
+		f.WantHeld(l)
+		f.WantErr(l.Unlock(f.Context()))
 	})
 }
 
@@ -300,15 +301,15 @@ func TestSpecRetryAfterAYield(t *testing.T) {
 // more before it yields.
 func TestSpecRetryAsksSilentNodesBeforeYielding(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a := f.user(redlock.Config{NodeTimeout: shortTimeout})
-		f.warmUp(a)
-		f.nodes[0].Set("k", "ql1:x/!", time.Minute) // ranks higher
-		f.nodes[2].Faults().LoseReplies(fakenode.Next(1))
-		before := f.keysOf("k")[1]
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a := f.User(redlock.Config{NodeTimeout: fixture.ShortTimeout})
+		f.WarmUp(a)
+		f.Nodes[0].Set("k", "ql1:x/!", time.Minute) // ranks higher
+		f.Nodes[2].Faults().LoseReplies(fakenode.Next(1))
+		before := f.KeysOf("k")[1]
 		_, err := a.TryLock(f.Context(), "k")
-		f.wantErr(err)
-		if n := f.nodes[1].Count("acquire"); before != "" || n != 2 { // one is from warmUp
+		f.WantErr(err)
+		if n := f.Nodes[1].Count("acquire"); before != "" || n != 2 { // one is from warmUp
 			t.Errorf("%d acquires, want only one bid", n)
 		}
 	})
@@ -318,15 +319,15 @@ func TestSpecRetryAsksSilentNodesBeforeYielding(t *testing.T) {
 // have no holder.
 func TestSpecRetryIsBounded(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a := f.user(redlock.Config{})
-		f.warmUp(a)
-		f.nodes[0].Set("k", "ql1:x/!", time.Minute)
-		f.nodes[1].Set("k", "ql1:y/!!", time.Minute)
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a := f.User(redlock.Config{})
+		f.WarmUp(a)
+		f.Nodes[0].Set("k", "ql1:x/!", time.Minute)
+		f.Nodes[1].Set("k", "ql1:y/!!", time.Minute)
 		began := time.Now()
-		err := f.tryLock(a, "k")
-		f.wantErr(err, redlock.ErrNoQuorum)
-		f.wantTook(began, time.Millisecond, 2*redlock.DefaultMinorityWait)
+		err := f.TryLock(a, "k")
+		f.WantErr(err, redlock.ErrNoQuorum)
+		f.WantTook(began, time.Millisecond, 2*redlock.DefaultMinorityWait)
 		if text := err.Error(); strings.Contains(text, "held by") ||
 			!strings.Contains(text, "; found a key of x (expires in 1m0s") {
 			f.Errorf("got %q, want it to name x's key without calling the lock held", text)
@@ -338,18 +339,18 @@ func TestSpecRetryIsBounded(t *testing.T) {
 // Every bid therefore has its own owner token.
 func TestSpecRetryUsesAFreshValue(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a := f.user(redlock.Config{})
-		f.warmUp(a)
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a := f.User(redlock.Config{})
+		f.WarmUp(a)
 		seen := make(map[string]bool)
-		f.nodes[2].OnExecuted(func(e fakenode.Executed) {
+		f.Nodes[2].OnExecuted(func(e fakenode.Executed) {
 			if e.Script == "acquire" && e.Args[0] == "k" {
 				seen[e.Args[3]] = true
 			}
 		})
-		f.nodes[0].Set("k", "ql1:x/!", time.Minute)
-		f.nodes[1].Set("k", "ql1:y/!!", time.Minute)
-		f.wantErr(f.tryLock(a, "k"), redlock.ErrNoQuorum)
+		f.Nodes[0].Set("k", "ql1:x/!", time.Minute)
+		f.Nodes[1].Set("k", "ql1:y/!!", time.Minute)
+		f.WantErr(f.TryLock(a, "k"), redlock.ErrNoQuorum)
 		synctest.Wait()
 		if len(seen) != 3 {
 			t.Errorf("three bids used %d values, want 3", len(seen))
@@ -361,52 +362,52 @@ func TestSpecRetryUsesAFreshValue(t *testing.T) {
 // able to successfully lock a given instance."
 func TestSpecReleaseOnAllNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a := f.user(redlock.Config{NodeTimeout: shortTimeout})
-		f.warmUp(a)
-		for _, n := range f.nodes[3:] {
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a := f.User(redlock.Config{NodeTimeout: fixture.ShortTimeout})
+		f.WarmUp(a)
+		for _, n := range f.Nodes[3:] {
 			n.Faults().LoseReplies(fakenode.Next(1)) // they set the key, but the reply is lost
 		}
-		l := f.mustLock(a, "k")
-		f.wantKeys("k", 5)
+		l := f.MustLock(a, "k")
+		f.WantKeys("k", 5)
 		time.Sleep(time.Second)
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(l.Unlock(f.Context()))
 		synctest.Wait()
-		f.wantKeys("k", 0)
+		f.WantKeys("k", 0)
 	})
 }
 
 // A release that does not reach a node is retried until the key is deleted or has expired.
 func TestSpecReleaseIsRepeated(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a := f.user(redlock.Config{NodeTimeout: shortTimeout})
-		l := f.mustLock(a, "k")
-		a.cut(0, 1)
-		f.wantErr(l.Unlock(f.Context()))
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a := f.User(redlock.Config{NodeTimeout: fixture.ShortTimeout})
+		l := f.MustLock(a, "k")
+		a.Cut(0, 1)
+		f.WantErr(l.Unlock(f.Context()))
 		time.Sleep(time.Second)
-		f.wantKeys("k", 2)
-		a.heal(0, 1)
+		f.WantKeys("k", 2)
+		a.Heal(0, 1)
 		time.Sleep(time.Second)
-		f.wantKeys("k", 0)
+		f.WantKeys("k", 0)
 	})
 }
 
 // No request in flight, not even a repair, may bring the key back after the release.
 func TestSpecNoRequestUndoesARelease(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a := f.user(redlock.Config{})
-		l := f.mustLock(a, "k")
-		f.nodes[2].Delete("k")
-		delayReplies(50*time.Millisecond, f.nodes[1])
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a := f.User(redlock.Config{})
+		l := f.MustLock(a, "k")
+		f.Nodes[2].Delete("k")
+		fixture.DelayReplies(50*time.Millisecond, f.Nodes[1])
 		extended := make(chan error, 1)
 		go func() { extended <- l.Extend(f.Context()) }()
 		synctest.Wait() // two have answered; the repair follows the last answer
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(l.Unlock(f.Context()))
 		<-extended
 		time.Sleep(time.Second)
-		f.wantKeys("k", 0)
+		f.WantKeys("k", 0)
 	})
 }
 
@@ -415,20 +416,20 @@ func TestSpecNoRequestUndoesARelease(t *testing.T) {
 // first key to expire in the set will exist for at least MIN_VALIDITY=TTL-(T2-T1)-CLOCK_DRIFT."
 func TestSpecSafetyKeysOutliveTheValidity(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a := f.user(redlock.Config{})
-		f.warmUp(a)
-		for i, n := range f.nodes {
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a := f.User(redlock.Config{})
+		f.WarmUp(a)
+		for i, n := range f.Nodes {
 			n.Faults().DelayRequests(fakenode.Fixed(time.Duration(i) * 20 * time.Millisecond))
 			n.Drift(0.15 * float64(i%3-1))
 		}
-		l := f.mustLock(a, "k", redlock.WithoutRenewal())
+		l := f.MustLock(a, "k", redlock.WithoutRenewal())
 		time.Sleep(time.Second)
-		a.cut(0, 1, 2, 3, 4)
+		a.Cut(0, 1, 2, 3, 4)
 		time.Sleep(l.Remaining() - time.Millisecond)
-		f.wantHeld(l)
+		f.WantHeld(l)
 		keys := 0
-		for _, value := range f.keysOf("k") {
+		for _, value := range f.KeysOf("k") {
 			if value != "" {
 				keys++
 			}
@@ -437,7 +438,7 @@ func TestSpecSafetyKeysOutliveTheValidity(t *testing.T) {
 			t.Errorf("a valid lock has %d keys, want a majority", keys)
 		}
 		time.Sleep(time.Millisecond)
-		f.wantLost(l)
+		f.WantLost(l)
 	})
 }
 
@@ -445,12 +446,12 @@ func TestSpecSafetyKeysOutliveTheValidity(t *testing.T) {
 // the lock."
 func TestSpecSafetyNoSecondHolder(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		a.cut(3, 4)
-		l := f.mustLock(a, "k", redlock.WithoutRenewal())
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+		a.Cut(3, 4)
+		l := f.MustLock(a, "k", redlock.WithoutRenewal())
 		for l.Remaining() > 0 {
-			if err := f.tryLock(b, "k"); err == nil {
+			if err := f.TryLock(b, "k"); err == nil {
 				t.Fatalf("a second holder, and the first has %v", l.Remaining())
 			}
 			time.Sleep(100 * time.Millisecond)
@@ -462,15 +463,15 @@ func TestSpecSafetyNoSecondHolder(t *testing.T) {
 // again to be locked."
 func TestSpecLivenessKeysExpire(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		f.mustLock(a, "k")
-		a.cut(0, 1, 2) // to the nodes, this is a crash
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+		f.MustLock(a, "k")
+		a.Cut(0, 1, 2) // to the nodes, this is a crash
 		began := time.Now()
-		l, err := b.Lock(f.withTimeout(time.Minute), "k")
-		f.wantErr(err)
-		f.wantTook(began, specTTL-specDrift, specTTL+100*time.Millisecond)
-		f.wantErr(l.Unlock(f.Context()))
+		l, err := b.Lock(f.WithTimeout(time.Minute), "k")
+		f.WantErr(err)
+		f.WantTook(began, specTTL-specDrift, specTTL+100*time.Millisecond)
+		f.WantErr(l.Unlock(f.Context()))
 	})
 }
 
@@ -479,15 +480,15 @@ func TestSpecLivenessKeysExpire(t *testing.T) {
 // keys to expire."
 func TestSpecLivenessReleaseWakes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		held := f.mustLock(a, "k")
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+		held := f.MustLock(a, "k")
 		time.AfterFunc(time.Second, func() { _ = held.Unlock(context.Background()) })
 		began := time.Now()
-		l, err := b.Lock(f.withTimeout(time.Minute), "k")
-		f.wantErr(err)
-		f.wantTook(began, time.Second, time.Second+50*time.Millisecond)
-		f.wantErr(l.Unlock(f.Context()))
+		l, err := b.Lock(f.WithTimeout(time.Minute), "k")
+		f.WantErr(err)
+		f.WantTook(began, time.Second, time.Second+50*time.Millisecond)
+		f.WantErr(l.Unlock(f.Context()))
 	})
 }
 
@@ -496,15 +497,15 @@ func TestSpecLivenessReleaseWakes(t *testing.T) {
 // make an instance, after a crash, unavailable for at least a bit more than the max TTL we use."
 func TestSpecDelayedRestarts(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		f.warmUp(b)
-		a.cut(2) // a has the lock on the first two only
-		l := f.mustLock(a, "k", redlock.WithoutRenewal())
-		a.cut(0, 1)
-		f.nodes[1].RestartEmpty()
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+		f.WarmUp(b)
+		a.Cut(2) // a has the lock on the first two only
+		l := f.MustLock(a, "k", redlock.WithoutRenewal())
+		a.Cut(0, 1)
+		f.Nodes[1].RestartEmpty()
 		lostAt := time.Now()
-		for f.tryLock(b, "k") != nil {
+		for f.TryLock(b, "k") != nil {
 			if time.Since(lostAt) > specTTL+time.Second {
 				t.Fatal("the node that lost its data is quarantined for more than MaxTTL")
 			}
@@ -522,15 +523,15 @@ func TestSpecDelayedRestarts(t *testing.T) {
 // its value is still the random value the client assigned".
 func TestSpecExtend(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		l := f.mustLock(f.user(redlock.Config{}), "k", redlock.WithoutRenewal())
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		l := f.MustLock(f.User(redlock.Config{}), "k", redlock.WithoutRenewal())
 		time.Sleep(5 * time.Second)
-		f.wantErr(l.Extend(f.Context()))
+		f.WantErr(l.Extend(f.Context()))
 		synctest.Wait()
 		if got, want := l.Remaining(), specTTL-specDrift; got != want {
 			t.Errorf("%v remaining, want %v", got, want)
 		}
-		for i, n := range f.nodes {
+		for i, n := range f.Nodes {
 			if left := n.TTL("k"); left != specTTL {
 				t.Errorf("node %d: the key lives for %v, want %v", i, left, specTTL)
 			}
@@ -542,17 +543,17 @@ func TestSpecExtend(t *testing.T) {
 // majority of instances, and within the validity time."
 func TestSpecExtendNeedsAMajority(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a := f.user(redlock.Config{})
-		l := f.mustLock(a, "k", redlock.WithoutRenewal())
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a := f.User(redlock.Config{})
+		l := f.MustLock(a, "k", redlock.WithoutRenewal())
 		time.Sleep(time.Second)
-		a.cut(0, 1, 2)
+		a.Cut(0, 1, 2)
 		until := l.Until()
-		f.wantErr(l.Extend(f.Context()), redlock.ErrNoQuorum)
+		f.WantErr(l.Extend(f.Context()), redlock.ErrNoQuorum)
 		if !l.Until().Equal(until) {
 			t.Errorf("until %v, want it unchanged, %v", l.Until(), until)
 		}
-		f.wantHeld(l)
+		f.WantHeld(l)
 	})
 }
 
@@ -561,16 +562,16 @@ func TestSpecExtendNeedsAMajority(t *testing.T) {
 // after the expiry said "already taken".
 func TestSpecExtendWithinTheValidity(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a := f.user(redlock.Config{DriftFactor: 0.01}) // so that Until is final
-		l := f.mustLock(a, "k", redlock.WithoutRenewal())
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a := f.User(redlock.Config{DriftFactor: 0.01}) // so that Until is final
+		l := f.MustLock(a, "k", redlock.WithoutRenewal())
 		time.Sleep(l.Remaining() - 50*time.Millisecond)
-		delayReplies(75*time.Millisecond, f.nodes...) // every node says yes, too late
-		f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
-		f.wantLost(l)
-		f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
+		fixture.DelayReplies(75*time.Millisecond, f.Nodes...) // every node says yes, too late
+		f.WantErr(l.Extend(f.Context()), redlock.ErrLost)
+		f.WantLost(l)
+		f.WantErr(l.Extend(f.Context()), redlock.ErrLost)
 		time.Sleep(time.Second)
-		f.wantKeys("k", 0)
+		f.WantKeys("k", 0)
 	})
 }
 
@@ -579,36 +580,36 @@ func TestSpecExtendWithinTheValidity(t *testing.T) {
 // go-redsync/redsync #186: a lock taken on a bare majority was lost when one more node failed.
 func TestSpecExtendDoesNotCountRepairedKeys(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		l := f.mustLock(f.user(redlock.Config{}), "k", redlock.WithoutRenewal())
-		for _, n := range f.nodes[:2] {
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		l := f.MustLock(f.User(redlock.Config{}), "k", redlock.WithoutRenewal())
+		for _, n := range f.Nodes[:2] {
 			n.Delete("k")
 		}
-		f.wantErr(l.Extend(f.Context()))
+		f.WantErr(l.Extend(f.Context()))
 		synctest.Wait()
-		f.wantKeys("k", 5)
-		for _, n := range f.nodes[:3] {
+		f.WantKeys("k", 5)
+		for _, n := range f.Nodes[:3] {
 			n.Delete("k")
 		}
-		f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
-		f.wantLost(l)
+		f.WantErr(l.Extend(f.Context()), redlock.ErrLost)
+		f.WantLost(l)
 	})
 }
 
 // "The lock can be extended by clients that hold it as long as they want" - unless it was bounded.
 func TestSpecExtendIsLimited(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		l := f.mustLock(a, "k", redlock.WithMaxHold(30*time.Second))
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+		l := f.MustLock(a, "k", redlock.WithMaxHold(30*time.Second))
 		began := time.Now()
 		<-l.Lost()
-		f.wantTook(began, 29*time.Second, 30*time.Second)
-		f.wantLost(l)
-		if _, err := b.Lock(f.withTimeout(time.Minute), "k"); err != nil {
+		f.WantTook(began, 29*time.Second, 30*time.Second)
+		f.WantLost(l)
+		if _, err := b.Lock(f.WithTimeout(time.Minute), "k"); err != nil {
 			t.Errorf("the next holder: %v", err)
 		}
-		f.wantTook(began, 29*time.Second, 31*time.Second)
+		f.WantTook(began, 29*time.Second, 31*time.Second)
 	})
 }
 
@@ -616,21 +617,21 @@ func TestSpecExtendIsLimited(t *testing.T) {
 // reject a former holder ("How to do distributed locking", 2016).
 func TestSpecFencingTokensGrow(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		a.clock.stepWall(time.Hour) // a proposes large tokens, which b must then exceed
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+		a.Clock.StepWall(time.Hour) // a proposes large tokens, which b must then exceed
 		var last uint64
 		for i := range 20 {
 			u := a
 			if i%2 == 1 {
 				u = b
 			}
-			l := f.mustLock(u, "k")
+			l := f.MustLock(u, "k")
 			if l.Token() <= last {
 				t.Fatalf("holder %d has token %d, the one before had %d", i, l.Token(), last)
 			}
 			last = l.Token()
-			f.wantErr(l.Unlock(f.Context()))
+			f.WantErr(l.Unlock(f.Context()))
 			synctest.Wait()
 		}
 	})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -19,12 +20,12 @@ func TestUnlockManyTimesAtOnce(t *testing.T) {
 	for _, down := range []int{0, 3} {
 		t.Run(fmt.Sprint(down, " nodes down"), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(f *fixture) {
-				var events eventRecorder
-				u := f.user(redlock.Config{Observer: events.observer()})
-				l := f.mustLock(u, "k")
-				delayReplies(10*time.Millisecond, f.nodes...)
-				for _, n := range f.nodes[:down] {
+			fixture.InBubble(t, 5, func(f *fixture.Fake) {
+				var events fixture.EventRecorder
+				u := f.User(redlock.Config{Observer: events.Observer()})
+				l := f.MustLock(u, "k")
+				fixture.DelayReplies(10*time.Millisecond, f.Nodes...)
+				for _, n := range f.Nodes[:down] {
 					n.Faults().Partition(true)
 				}
 				began := time.Now()
@@ -33,21 +34,21 @@ func TestUnlockManyTimesAtOnce(t *testing.T) {
 					all.Go(func() {
 						err := l.Unlock(f.Context())
 						if down == 0 {
-							f.wantErr(err)
+							f.WantErr(err)
 						} else {
-							f.wantErr(err, redlock.ErrNoQuorum)
+							f.WantErr(err, redlock.ErrNoQuorum)
 						}
 					})
 				}
 				all.Wait()
-				f.wantTook(began, 0, defaultTimeout)
-				for _, n := range f.nodes[:down] {
+				f.WantTook(began, 0, fixture.DefaultTimeout)
+				for _, n := range f.Nodes[:down] {
 					n.Faults().Partition(false)
 				}
 				time.Sleep(3 * time.Second)
-				f.wantErr(l.Unlock(f.Context()))
-				f.wantErr(l.Unlock(f.Context()))
-				f.wantKeys("k", 0)
+				f.WantErr(l.Unlock(f.Context()))
+				f.WantErr(l.Unlock(f.Context()))
+				f.WantKeys("k", 0)
 				if want := "gained k, freed k"; events.String() != want {
 					t.Errorf("got events %q, want %q", events.String(), want)
 				}
@@ -60,35 +61,35 @@ func TestUnlockManyTimesAtOnce(t *testing.T) {
 // another client holds the lock by then.
 func TestUnlockAfterAReleaseWithoutAnswer(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		l := f.mustLock(u, "k")
-		for _, n := range f.nodes {
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		l := f.MustLock(u, "k")
+		for _, n := range f.Nodes {
 			n.Faults().LoseReplies(fakenode.Next(1))
 		}
-		f.wantErr(l.Unlock(f.Context()), redlock.ErrNoQuorum)
-		b := f.user(redlock.Config{})
-		f.mustLock(b, "k")
+		f.WantErr(l.Unlock(f.Context()), redlock.ErrNoQuorum)
+		b := f.User(redlock.Config{})
+		f.MustLock(b, "k")
 		time.Sleep(time.Second)
-		f.wantErr(l.Unlock(f.Context()))
-		f.wantKeys("k", 3)
+		f.WantErr(l.Unlock(f.Context()))
+		f.WantKeys("k", 3)
 	})
 }
 
 // Regression test: the first Unlock reported another holder, but a second Unlock succeeded.
 func TestUnlockOfAnotherClientsLockKeepsFailing(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		l := f.mustLock(f.user(redlock.Config{}), "k")
-		for _, n := range f.nodes {
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		l := f.MustLock(f.User(redlock.Config{}), "k")
+		for _, n := range f.Nodes {
 			n.Set("k", "ql1:other/1", time.Minute)
 		}
-		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld)
-		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld)
-		for _, n := range f.nodes {
+		f.WantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld)
+		f.WantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld)
+		for _, n := range f.Nodes {
 			n.Delete("k")
 		}
-		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld)
+		f.WantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld)
 	})
 }
 
@@ -96,10 +97,10 @@ func TestUnlockOfAnotherClientsLockKeepsFailing(t *testing.T) {
 // between, Unlock must not report ErrNotHeld.
 func TestUnlockOverConnectionsThatBreak(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		l := f.mustLock(u, "k")
-		for _, n := range f.nodes {
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		l := f.MustLock(u, "k")
+		for _, n := range f.Nodes {
 			broken := false
 			n.Faults().BreakReplies(func(calls int) int {
 				if broken {
@@ -114,9 +115,9 @@ func TestUnlockOverConnectionsThatBreak(t *testing.T) {
 				}
 			})
 		}
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(l.Unlock(f.Context()))
 		synctest.Wait()
-		if got := fmt.Sprint(f.keysOf("k")); got != "[ql1:other/1 ql1:other/1 ql1:other/1]" {
+		if got := fmt.Sprint(f.KeysOf("k")); got != "[ql1:other/1 ql1:other/1 ql1:other/1]" {
 			f.Errorf("keys %s, want the other client's", got)
 		}
 	})
@@ -124,17 +125,17 @@ func TestUnlockOverConnectionsThatBreak(t *testing.T) {
 
 func TestUnlockEndsTheLockBeforeTheNodesAnswer(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		l := f.mustLock(u, "k")
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		l := f.MustLock(u, "k")
 		ctx := l.Context()
-		delayReplies(100*time.Millisecond, f.nodes...)
-		go func() { f.wantErr(l.Unlock(f.Context())) }()
+		fixture.DelayReplies(100*time.Millisecond, f.Nodes...)
+		go func() { f.WantErr(l.Unlock(f.Context())) }()
 		time.Sleep(10 * time.Millisecond)
 		if ctx.Err() == nil || l.Remaining() > 0 {
 			t.Error("usable while it is being unlocked")
 		}
-		f.wantErr(l.Extend(f.Context()), redlock.ErrNotHeld)
+		f.WantErr(l.Extend(f.Context()), redlock.ErrNotHeld)
 		time.Sleep(time.Second)
 	})
 }
@@ -154,24 +155,24 @@ func TestUnlockReportsKeysThatAMajorityLost(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				var events eventRecorder
-				l := f.mustLock(f.user(redlock.Config{Observer: events.observer()}), "k")
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				var events fixture.EventRecorder
+				l := f.MustLock(f.User(redlock.Config{Observer: events.Observer()}), "k")
 				for _, i := range c.deleted {
-					f.nodes[i].Delete("k")
+					f.Nodes[i].Delete("k")
 				}
 				for _, i := range c.restarted {
-					f.nodes[i].RestartEmpty()
+					f.Nodes[i].RestartEmpty()
 				}
 				time.Sleep(time.Second)
-				delayReplies(10*time.Millisecond, f.nodes[2])
+				fixture.DelayReplies(10*time.Millisecond, f.Nodes[2])
 				wantErrs, wantEvents := []error(nil), "gained k, freed k"
 				if c.lost {
 					wantErrs = []error{redlock.ErrNotHeld, redlock.ErrLost}
 					wantEvents = "gained k, lost k"
 				}
-				f.wantErr(l.Unlock(f.Context()), wantErrs...)
-				f.wantErr(l.Unlock(f.Context()), wantErrs...)
+				f.WantErr(l.Unlock(f.Context()), wantErrs...)
+				f.WantErr(l.Unlock(f.Context()), wantErrs...)
 				if synctest.Wait(); events.String() != wantEvents {
 					f.Errorf("got events %q, want %q", events.String(), wantEvents)
 				}
@@ -182,23 +183,23 @@ func TestUnlockReportsKeysThatAMajorityLost(t *testing.T) {
 
 func TestUnlockSucceedsIfTheKeysExpireWhileItIsInTransit(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(f *fixture) {
-		u := f.user(redlock.Config{DriftFactor: 0.01}) // the key outlasts the validity by only 12 ms
-		l := f.mustLock(u, "k", redlock.WithoutRenewal(), redlock.WithTTL(time.Second))
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{DriftFactor: 0.01}) // the key outlasts the validity by only 12 ms
+		l := f.MustLock(u, "k", redlock.WithoutRenewal(), redlock.WithTTL(time.Second))
 		time.Sleep(l.Remaining() - time.Millisecond)
-		f.nodes[0].Faults().DelayRequests(fakenode.Fixed(100 * time.Millisecond))
-		f.wantErr(l.Unlock(f.Context()))
+		f.Nodes[0].Faults().DelayRequests(fakenode.Fixed(100 * time.Millisecond))
+		f.WantErr(l.Unlock(f.Context()))
 	})
 }
 
 func TestUnlockDoesNotReportALossAgain(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(f *fixture) {
-		var events eventRecorder
-		u := f.user(redlock.Config{Observer: events.observer()})
-		l := f.mustLock(u, "k", redlock.WithoutRenewal())
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
+		var events fixture.EventRecorder
+		u := f.User(redlock.Config{Observer: events.Observer()})
+		l := f.MustLock(u, "k", redlock.WithoutRenewal())
 		<-l.Lost()
-		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost)
+		f.WantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost)
 		if synctest.Wait(); events.String() != "gained k, lost k" {
 			f.Errorf("got events %q, want one loss", events.String())
 		}
@@ -208,24 +209,24 @@ func TestUnlockDoesNotReportALossAgain(t *testing.T) {
 // Each node answers in time, but the release is sent only after the answer to an extend.
 func TestUnlockWaitsBehindAnotherRequestForItsKey(t *testing.T) {
 	t.Parallel()
-	const trip = defaultTimeout * 9 / 10
+	const trip = fixture.DefaultTimeout * 9 / 10
 	// If the keys are gone, Unlock asks the nodes why, which would take a third round trip.
 	for name, keysGone := range map[string]bool{"keys exist": false, "keys are gone": true} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, 3, func(f *fixture) {
-				l := f.mustLock(f.user(redlock.Config{}), "k")
-				delayReplies(trip, f.nodes...)
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				l := f.MustLock(f.User(redlock.Config{}), "k")
+				fixture.DelayReplies(trip, f.Nodes...)
 				go func() { _ = l.Extend(f.Context()) }()
 				synctest.Wait()
 				if keysGone {
-					for _, n := range f.nodes {
+					for _, n := range f.Nodes {
 						n.Delete("k")
 						n.Delete("ql:h:k")
 					}
 				}
 				began := time.Now()
-				f.wantErr(l.Unlock(f.Context()))
-				f.wantTook(began, 2*trip, 2*defaultTimeout)
+				f.WantErr(l.Unlock(f.Context()))
+				f.WantTook(began, 2*trip, 2*fixture.DefaultTimeout)
 			})
 		})
 	}
@@ -240,39 +241,40 @@ func (n patientNode) Exec(ctx context.Context, b *redisnode.Batch) error {
 
 func TestUnlockGivesASilentNodeOnlyOneTimeout(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(f *fixture) {
-		f.admit(f.nodes[0], "")
-		nodes := []redisnode.Node{patientNode{f.nodes[0]}}
-		cfg := redlock.Config{Logger: new(logBuffer).logger()}
-		l := f.mustLock(&user{Client: openOn(f.T, cfg, nodes, &steppedClock{})}, "k")
-		freeze(3*defaultTimeout, f.nodes...)
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
+		f.Admit(f.Nodes[0], "")
+		nodes := []redisnode.Node{patientNode{f.Nodes[0]}}
+		cfg := redlock.Config{Logger: new(fixture.LogBuffer).Logger()}
+		l := f.MustLock(&fixture.User{Client: fixture.OpenOn(f.T, cfg, nodes, &fixture.SteppedClock{})},
+			"k")
+		fixture.Freeze(3*fixture.DefaultTimeout, f.Nodes...)
 		began := time.Now()
-		f.wantErr(l.Unlock(f.Context()), redlock.ErrNoQuorum)
-		f.wantTook(began, defaultTimeout, defaultTimeout)
-		time.Sleep(3 * defaultTimeout)
+		f.WantErr(l.Unlock(f.Context()), redlock.ErrNoQuorum)
+		f.WantTook(began, fixture.DefaultTimeout, fixture.DefaultTimeout)
+		time.Sleep(3 * fixture.DefaultTimeout)
 	})
 }
 
 // The client has not noticed the flush, so each Unlock needs to know whether the node still votes.
 func TestManyUnlocksAfterAFlushShareTheirQuestion(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(f *fixture) {
-		u := f.user(redlock.Config{})
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
 		var locks []*redlock.Lock
 		for i := range 100 {
-			locks = append(locks, f.mustLock(u, fmt.Sprint("order ", i)))
+			locks = append(locks, f.MustLock(u, fmt.Sprint("order ", i)))
 		}
 		var admissions atomic.Int64
-		f.nodes[0].OnExecuted(func(e fakenode.Executed) {
+		f.Nodes[0].OnExecuted(func(e fakenode.Executed) {
 			if e.Script == "admit" {
 				admissions.Add(1)
 			}
 		})
-		f.nodes[0].Flush()
-		delayReplies(time.Millisecond, f.nodes...)
+		f.Nodes[0].Flush()
+		fixture.DelayReplies(time.Millisecond, f.Nodes...)
 		var all sync.WaitGroup
 		for _, l := range locks {
-			all.Go(func() { f.wantErr(l.Unlock(f.Context())) })
+			all.Go(func() { f.WantErr(l.Unlock(f.Context())) })
 		}
 		all.Wait()
 		if got := admissions.Load(); got == 0 || got > 5 {

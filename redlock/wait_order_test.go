@@ -12,16 +12,17 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
 func TestLockServesAProcessInOrder(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		l := f.mustLock(f.user(redlock.Config{}), "k")
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		l := f.MustLock(f.User(redlock.Config{}), "k")
+		u := f.User(redlock.Config{})
+		f.WarmUp(u)
 		var mu sync.Mutex
 		var served, wanted []int
 		var all sync.WaitGroup
@@ -29,11 +30,11 @@ func TestLockServesAProcessInOrder(t *testing.T) {
 			all.Go(func() {
 				ctx := f.Context()
 				if i%5 == 4 { // gives up while queued
-					ctx = f.withTimeout(time.Second)
+					ctx = f.WithTimeout(time.Second)
 				}
 				l, err := u.Lock(ctx, "k")
 				if i%5 == 4 {
-					f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+					f.WantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 					return
 				}
 				if err != nil {
@@ -43,7 +44,7 @@ func TestLockServesAProcessInOrder(t *testing.T) {
 				mu.Lock()
 				served = append(served, i)
 				mu.Unlock()
-				f.wantErr(l.Unlock(ctx))
+				f.WantErr(l.Unlock(ctx))
 			})
 			if i%5 != 4 {
 				wanted = append(wanted, i)
@@ -51,7 +52,7 @@ func TestLockServesAProcessInOrder(t *testing.T) {
 			synctest.Wait()
 		}
 		time.Sleep(2 * time.Second)
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(l.Unlock(f.Context()))
 		all.Wait()
 		if !slices.Equal(served, wanted) {
 			t.Errorf("served %v, want %v", served, wanted)
@@ -65,16 +66,17 @@ func TestLockServesAProcessInOrder(t *testing.T) {
 // The waiter that has waited longest is next, in whichever process it is.
 func TestLockServesAllProcessesInOrder(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		delayReplies(time.Millisecond, f.nodes...)
-		first := f.user(redlock.Config{})
-		f.warmUp(first)
-		l := f.mustLock(first, "k")
-		users := []*user{f.user(redlock.Config{}), f.user(redlock.Config{}), f.user(redlock.Config{})}
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		fixture.DelayReplies(time.Millisecond, f.Nodes...)
+		first := f.User(redlock.Config{})
+		f.WarmUp(first)
+		l := f.MustLock(first, "k")
+		users := []*fixture.User{f.User(redlock.Config{}), f.User(redlock.Config{}),
+			f.User(redlock.Config{})}
 		for i, u := range users {
-			f.warmUp(u)
-			u.clock.stepWall(time.Duration(i-1) * time.Minute) // their clocks differ
-			f.warmUp(u)
+			f.WarmUp(u)
+			u.Clock.StepWall(time.Duration(i-1) * time.Minute) // their clocks differ
+			f.WarmUp(u)
 		}
 		var mu sync.Mutex
 		var served []int
@@ -90,11 +92,11 @@ func TestLockServesAllProcessesInOrder(t *testing.T) {
 				served = append(served, i)
 				mu.Unlock()
 				time.Sleep(20 * time.Millisecond) // until this process's next waiter is queued
-				f.wantErr(l.Unlock(f.Context()))
+				f.WantErr(l.Unlock(f.Context()))
 			})
 			time.Sleep(50 * time.Millisecond)
 		}
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(l.Unlock(f.Context()))
 		all.Wait()
 		if !slices.IsSorted(served) {
 			t.Errorf("served %v, want arrival order", served)
@@ -106,33 +108,33 @@ func TestLockServesAllProcessesInOrder(t *testing.T) {
 // Each of them may delay only one handoff.
 func TestFrozenWaitersAreDequeued(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		delayReplies(time.Millisecond, f.nodes...)
-		first := f.user(redlock.Config{})
-		f.warmUp(first)
-		l := f.mustLock(first, "k")
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		fixture.DelayReplies(time.Millisecond, f.Nodes...)
+		first := f.User(redlock.Config{})
+		f.WarmUp(first)
+		l := f.MustLock(first, "k")
 		ctx, cancel := context.WithCancel(f.Context())
 		var frozen sync.WaitGroup
 		for range 4 {
-			u := f.user(redlock.Config{})
-			f.warmUp(u)
+			u := f.User(redlock.Config{})
+			f.WarmUp(u)
 			frozen.Go(func() { _, _ = u.Lock(ctx, "k") })
 			time.Sleep(50 * time.Millisecond)
-			u.cut(0, 1, 2, 3, 4)
+			u.Cut(0, 1, 2, 3, 4)
 		}
 		var late time.Duration
 		for range 12 {
-			u := f.user(redlock.Config{})
-			f.warmUp(u)
+			u := f.User(redlock.Config{})
+			f.WarmUp(u)
 			won := make(chan *redlock.Lock, 1)
 			go func() {
 				l, err := u.Lock(f.Context(), "k")
-				f.wantErr(err)
+				f.WantErr(err)
 				won <- l
 			}()
 			time.Sleep(50 * time.Millisecond)
 			freed := time.Now()
-			f.wantErr(l.Unlock(f.Context()))
+			f.WantErr(l.Unlock(f.Context()))
 			if l = <-won; l == nil {
 				break
 			}
@@ -143,7 +145,7 @@ func TestFrozenWaitersAreDequeued(t *testing.T) {
 		if late > 4*50*time.Millisecond {
 			t.Errorf("four frozen waiters cost %v in total", late)
 		}
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(l.Unlock(f.Context()))
 		cancel()
 		frozen.Wait()
 	})
@@ -154,14 +156,14 @@ func TestFrozenWaitersAreDequeued(t *testing.T) {
 func TestDequeuedWaiterRejoinsTheQueue(t *testing.T) {
 	t.Parallel()
 	const replicas, rounds, limit = 10, 200, 500 * time.Millisecond
-	inBubble(t, 3, func(f *fixture) {
-		for i, n := range f.nodes {
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		for i, n := range f.Nodes {
 			n.Faults().DelayReplies(fakenode.Jitter(uint64(i), 100*time.Microsecond, 2*time.Millisecond))
 		}
 		var all sync.WaitGroup
 		for range replicas {
-			u := f.user(redlock.Config{})
-			f.warmUp(u)
+			u := f.User(redlock.Config{})
+			f.WarmUp(u)
 			all.Go(func() {
 				for range rounds {
 					began := time.Now()
@@ -174,7 +176,7 @@ func TestDequeuedWaiterRejoinsTheQueue(t *testing.T) {
 						t.Errorf("waited for %v, want at most %v", took, limit)
 					}
 					time.Sleep(rand.N(2 * time.Millisecond))
-					f.wantErr(l.Unlock(f.Context()))
+					f.WantErr(l.Unlock(f.Context()))
 					time.Sleep(rand.N(5 * time.Millisecond))
 				}
 			})
@@ -186,21 +188,21 @@ func TestDequeuedWaiterRejoinsTheQueue(t *testing.T) {
 // The waiters that a release would notify have just given up.
 func TestCancelledWaiterIsNotNotified(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		delayReplies(time.Millisecond, f.nodes...)
-		first := f.user(redlock.Config{})
-		f.warmUp(first)
-		l := f.mustLock(first, "k")
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		fixture.DelayReplies(time.Millisecond, f.Nodes...)
+		first := f.User(redlock.Config{})
+		f.WarmUp(first)
+		l := f.MustLock(first, "k")
 		ctx, cancel := context.WithCancel(f.Context())
 		var all sync.WaitGroup
 		var won []<-chan time.Time
 		for i := range 6 {
-			u := f.user(redlock.Config{})
-			f.warmUp(u)
+			u := f.User(redlock.Config{})
+			f.WarmUp(u)
 			if i < 2 || i == 5 {
 				all.Go(func() { _, _ = u.Lock(ctx, "k") })
 			} else {
-				won = append(won, f.lockInBackground(u, "k"))
+				won = append(won, f.LockInBackground(u, "k"))
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
@@ -208,7 +210,7 @@ func TestCancelledWaiterIsNotNotified(t *testing.T) {
 		all.Wait()
 		time.Sleep(10 * time.Millisecond)
 		freed := time.Now()
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(l.Unlock(f.Context()))
 		for _, one := range won {
 			if took := (<-one).Sub(freed); took > 50*time.Millisecond {
 				t.Errorf("won %v after the release, want soon", took)
@@ -221,29 +223,29 @@ func TestCancelledWaiterIsNotNotified(t *testing.T) {
 // timers fire. The frozen head of the queue may cause this delay only once, not at every release.
 func TestFrozenWaitersDelayOnlyOneHandoff(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		delayReplies(time.Millisecond, f.nodes...)
-		first := f.user(redlock.Config{})
-		f.warmUp(first)
-		l := f.mustLock(first, "k")
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		fixture.DelayReplies(time.Millisecond, f.Nodes...)
+		first := f.User(redlock.Config{})
+		f.WarmUp(first)
+		l := f.MustLock(first, "k")
 		ctx, cancel := context.WithCancel(f.Context())
 		var frozen sync.WaitGroup
 		var won []<-chan time.Time
 		for i := range 6 {
-			u := f.user(redlock.Config{})
-			f.warmUp(u)
+			u := f.User(redlock.Config{})
+			f.WarmUp(u)
 			if i < 1 || i == 5 {
 				frozen.Go(func() { _, _ = u.Lock(ctx, "k") })
 				time.Sleep(50 * time.Millisecond)
-				u.cut(0, 1, 2, 3, 4)
+				u.Cut(0, 1, 2, 3, 4)
 			} else {
-				won = append(won, f.lockInBackground(u, "k"))
+				won = append(won, f.LockInBackground(u, "k"))
 				time.Sleep(50 * time.Millisecond)
 			}
 		}
 		time.Sleep(6 * time.Second)
 		freed := time.Now()
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(l.Unlock(f.Context()))
 		var times []time.Time
 		for _, one := range won {
 			times = append(times, <-one)
@@ -263,21 +265,21 @@ func TestFrozenWaitersDelayOnlyOneHandoff(t *testing.T) {
 // waited for a long time.
 func TestWaiterThatLostARaceRetriesSoon(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		f.warmUp(b)
-		for _, link := range b.links {
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+		f.WarmUp(b)
+		for _, link := range b.Links {
 			link.Faults().DelayReplies(fakenode.Fixed(time.Millisecond)) // so that a wins each race
 		}
-		l := f.mustLock(a, "k")
-		won := f.lockInBackground(b, "k")
+		l := f.MustLock(a, "k")
+		won := f.LockInBackground(b, "k")
 		for range 5 {
 			time.Sleep(50 * time.Millisecond)
-			f.wantErr(l.Unlock(f.Context()))
-			l = f.mustLock(a, "k")
+			f.WantErr(l.Unlock(f.Context()))
+			l = f.MustLock(a, "k")
 		}
 		time.Sleep(50 * time.Millisecond)
-		for _, n := range f.nodes {
+		for _, n := range f.Nodes {
 			n.Delete("k")
 		}
 		freed := time.Now()
@@ -292,14 +294,14 @@ func TestWaiterThatLostARaceRetriesSoon(t *testing.T) {
 func TestALongWaitKeepsItsPlace(t *testing.T) {
 	t.Parallel()
 	long.Test(t)
-	inBubble(t, 5, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		f.warmUp(b)
-		l := f.mustLock(a, "k")
-		won := f.lockInBackground(b, "k")
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+		f.WarmUp(b)
+		l := f.MustLock(a, "k")
+		won := f.LockInBackground(b, "k")
 		time.Sleep(5 * time.Hour)
 		freed := time.Now()
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(l.Unlock(f.Context()))
 		if took := (<-won).Sub(freed); took > time.Millisecond {
 			t.Errorf("won %v after the release, want at once", took)
 		}
@@ -310,31 +312,31 @@ func TestALongWaitKeepsItsPlace(t *testing.T) {
 // waiters.
 func TestWaitersAreNotStarvedByATryLockLoop(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		delayReplies(time.Millisecond, f.nodes...)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		fixture.DelayReplies(time.Millisecond, f.Nodes...)
 		// Varying delays split the votes and make the nodes' queues differ.
-		for _, n := range f.nodes {
+		for _, n := range f.Nodes {
 			n.Faults().DelayRequests(func() time.Duration {
 				return time.Millisecond + rand.N(time.Millisecond)
 			})
 		}
-		greedy := f.user(redlock.Config{})
-		f.warmUp(greedy)
+		greedy := f.User(redlock.Config{})
+		f.WarmUp(greedy)
 		for i := range 20 { // the order differs each time
 			name := fmt.Sprint("k", i)
 			ctx, cancel := context.WithTimeout(f.Context(), 15*time.Second)
 			var all, tries sync.WaitGroup
 			done := make(chan struct{})
-			l := f.mustLock(greedy, name)
-			frozen := f.user(redlock.Config{}) // first in the queue, but unresponsive
-			f.warmUp(frozen)
+			l := f.MustLock(greedy, name)
+			frozen := f.User(redlock.Config{}) // first in the queue, but unresponsive
+			f.WarmUp(frozen)
 			all.Go(func() { _, _ = frozen.Lock(ctx, name) })
 			time.Sleep(20 * time.Millisecond)
-			frozen.cut(0, 1, 2, 3, 4)
+			frozen.Cut(0, 1, 2, 3, 4)
 			var others sync.WaitGroup
 			tries.Go(func() {
 				time.Sleep(time.Second) // until the others are waiting
-				f.wantErr(l.Unlock(f.Context()))
+				f.WantErr(l.Unlock(f.Context()))
 				for {
 					select {
 					case <-done:
@@ -342,21 +344,21 @@ func TestWaitersAreNotStarvedByATryLockLoop(t *testing.T) {
 					default:
 						if l, err := greedy.TryLock(f.Context(), name); err == nil {
 							time.Sleep(30 * time.Millisecond)
-							f.wantErr(l.Unlock(f.Context()))
+							f.WantErr(l.Unlock(f.Context()))
 						}
 					}
 				}
 			})
 			for range 2 {
-				u := f.user(redlock.Config{})
-				f.warmUp(u)
+				u := f.User(redlock.Config{})
+				f.WarmUp(u)
 				others.Go(func() {
 					l, err := u.Lock(ctx, name)
 					if err != nil {
 						t.Errorf("%s: %v", name, err)
 						return
 					}
-					f.wantErr(l.Unlock(f.Context()))
+					f.WantErr(l.Unlock(f.Context()))
 				})
 			}
 			others.Wait()
@@ -372,26 +374,26 @@ func TestWaitersAreNotStarvedByATryLockLoop(t *testing.T) {
 // turns have passed.
 func TestWaiterWinsWhenThoseAheadAreGone(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		delayReplies(time.Millisecond, f.nodes...)
-		first := f.user(redlock.Config{})
-		f.warmUp(first)
-		l := f.mustLock(first, "k")
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		fixture.DelayReplies(time.Millisecond, f.Nodes...)
+		first := f.User(redlock.Config{})
+		f.WarmUp(first)
+		l := f.MustLock(first, "k")
 		ctx, cancel := context.WithCancel(f.Context())
 		var gone sync.WaitGroup
 		for range 5 { // they subscribe, and are then cut off
-			u := f.user(redlock.Config{})
-			f.warmUp(u)
+			u := f.User(redlock.Config{})
+			f.WarmUp(u)
 			gone.Go(func() { _, _ = u.Lock(ctx, "k") })
 			time.Sleep(100 * time.Millisecond)
-			u.cut(0, 1, 2, 3, 4)
+			u.Cut(0, 1, 2, 3, 4)
 		}
-		b := f.user(redlock.Config{})
-		f.warmUp(b)
-		won := f.lockInBackground(b, "k")
+		b := f.User(redlock.Config{})
+		f.WarmUp(b)
+		won := f.LockInBackground(b, "k")
 		time.Sleep(100 * time.Millisecond)
 		freed := time.Now()
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(l.Unlock(f.Context()))
 		if took := (<-won).Sub(freed); took > 100*time.Millisecond {
 			t.Errorf("it took %v, want about five turns", took)
 		}
@@ -404,24 +406,24 @@ func TestWaiterWinsWhenThoseAheadAreGone(t *testing.T) {
 // redsync does.
 func TestWaiterIsNotStarvedByUnannouncedReleases(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.WarmUp(u)
 		won := make(chan error, 1)
 		for turn, began := 0, time.Now(); ; turn++ {
-			for _, n := range f.nodes {
+			for _, n := range f.Nodes {
 				if _, held := n.Get("k"); !held {
 					n.Set("k", fmt.Sprint("a value of redsync's ", turn), 8*time.Second)
 				}
 			}
 			if turn == 0 {
 				go func() {
-					_, err := u.Lock(f.withTimeout(time.Minute), "k")
+					_, err := u.Lock(f.WithTimeout(time.Minute), "k")
 					won <- err
 				}()
 			}
 			time.Sleep(40 * time.Millisecond) // held
-			for _, n := range f.nodes {
+			for _, n := range f.Nodes {
 				if holder, _ := n.Get("k"); strings.HasPrefix(holder, "a value") {
 					n.Delete("k")
 				}
@@ -429,8 +431,8 @@ func TestWaiterIsNotStarvedByUnannouncedReleases(t *testing.T) {
 			time.Sleep(10 * time.Millisecond) // free
 			select {
 			case err := <-won:
-				f.wantErr(err)
-				f.wantTook(began, 0, 15*time.Second)
+				f.WantErr(err)
+				f.WantTook(began, 0, 15*time.Second)
 				return
 			default:
 			}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -24,26 +25,26 @@ func TestWaitersAreNotWokenByFailedBids(t *testing.T) {
 	for _, waiters := range []int{1, 5} {
 		t.Run(fmt.Sprint(waiters, " processes wait"), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				l := f.mustLock(f.user(redlock.Config{}), "k")
-				f.nodes[0].Delete("k") // any waiter gets this node, but no majority
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				l := f.MustLock(f.User(redlock.Config{}), "k")
+				f.Nodes[0].Delete("k") // any waiter gets this node, but no majority
 				var all sync.WaitGroup
 				for range waiters {
-					u := f.user(redlock.Config{})
-					f.warmUp(u)
+					u := f.User(redlock.Config{})
+					f.WarmUp(u)
 					all.Go(func() {
-						_, err := u.Lock(f.withTimeout(2*time.Second), "k")
-						f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+						_, err := u.Lock(f.WithTimeout(2*time.Second), "k")
+						f.WantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 					})
 				}
 				synctest.Wait()
-				before := f.nodes[0].Count("acquire")
+				before := f.Nodes[0].Count("acquire")
 				time.Sleep(1900 * time.Millisecond)
-				if n := f.nodes[0].Count("acquire") - before; n > 2*waiters {
+				if n := f.Nodes[0].Count("acquire") - before; n > 2*waiters {
 					t.Errorf("node 0 was asked %d times in 1.9s by %d waiters", n, waiters)
 				}
 				all.Wait()
-				f.wantHeld(l)
+				f.WantHeld(l)
 			})
 		})
 	}
@@ -65,10 +66,10 @@ func TestLockWakesByNotification(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(f *fixture) {
-				a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-				f.warmUp(b)
-				l := f.mustLock(a, "k")
+			fixture.InBubble(t, 5, func(f *fixture.Fake) {
+				a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+				f.WarmUp(b)
+				l := f.MustLock(a, "k")
 				won := make(chan time.Time, 1)
 				go func() {
 					l, err := b.Lock(f.Context(), "k")
@@ -77,13 +78,13 @@ func TestLockWakesByNotification(t *testing.T) {
 						return
 					}
 					at := time.Now()
-					f.wantErr(l.Unlock(f.Context()))
+					f.WantErr(l.Unlock(f.Context()))
 					won <- at // last, because the test may end after it
 				}()
 				time.Sleep(5 * time.Second)
 				notifiers := 0 // nodes whose notifications reach b
-				for i, link := range b.links {
-					if waits := f.nodes[i].Hash("ql:free:k") != nil; waits && notifiers < c.notifiers {
+				for i, link := range b.Links {
+					if waits := f.Nodes[i].Hash("ql:free:k") != nil; waits && notifiers < c.notifiers {
 						notifiers++
 					} else {
 						link.Faults().LosePublished(fakenode.Always)
@@ -93,20 +94,20 @@ func TestLockWakesByNotification(t *testing.T) {
 					t.Errorf("%d nodes can notify the waiter, want %d", notifiers, c.notifiers)
 				}
 				if c.interferes {
-					interferer := f.user(redlock.Config{})
-					f.warmUp(interferer)
-					f.nodes[1].Delete("k")
+					interferer := f.User(redlock.Config{})
+					f.WarmUp(interferer)
+					f.Nodes[1].Delete("k")
 					time.AfterFunc(time.Second-time.Millisecond, func() {
-						f.wantErr(f.tryLock(interferer, "k"), redlock.ErrHeld)
+						f.WantErr(f.TryLock(interferer, "k"), redlock.ErrHeld)
 					})
 					time.AfterFunc(time.Second+time.Millisecond, func() {
 						if l, err := interferer.TryLock(context.Background(), "k"); err == nil {
-							f.wantErr(l.Unlock(context.Background()))
+							f.WantErr(l.Unlock(context.Background()))
 						}
 					})
 				}
 				time.Sleep(time.Second)
-				f.wantErr(l.Unlock(f.Context()))
+				f.WantErr(l.Unlock(f.Context()))
 				freed := time.Now()
 				if took := (<-won).Sub(freed); took > c.within {
 					t.Errorf("won %v after the release, want within %v", took, c.within)
@@ -120,29 +121,29 @@ func TestLockWakesByNotification(t *testing.T) {
 func TestNotifiedWaitersDoNotAllAskAtOnce(t *testing.T) {
 	t.Parallel()
 	const waiters, delay = 10, time.Millisecond
-	inBubble(t, 5, func(f *fixture) {
-		delayReplies(delay, f.nodes...)
-		first := f.user(redlock.Config{})
-		f.warmUp(first)
-		l := f.mustLock(first, "k")
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		fixture.DelayReplies(delay, f.Nodes...)
+		first := f.User(redlock.Config{})
+		f.WarmUp(first)
+		l := f.MustLock(first, "k")
 		var all sync.WaitGroup
 		for range waiters {
-			u := f.user(redlock.Config{})
-			f.warmUp(u)
+			u := f.User(redlock.Config{})
+			f.WarmUp(u)
 			all.Go(func() {
 				l, err := u.Lock(f.Context(), "k")
 				if err != nil {
 					t.Error(err)
 					return
 				}
-				f.wantErr(l.Unlock(f.Context()))
+				f.WantErr(l.Unlock(f.Context()))
 			})
 		}
 		time.Sleep(time.Second) // until all have subscribed
-		before := f.nodes[0].Count("acquire")
-		f.wantErr(l.Unlock(f.Context()))
+		before := f.Nodes[0].Count("acquire")
+		f.WantErr(l.Unlock(f.Context()))
 		time.Sleep(delay / 4) // an immediate retry has arrived by now
-		if asked := f.nodes[0].Count("acquire") - before; asked > waiters/2 {
+		if asked := f.Nodes[0].Count("acquire") - before; asked > waiters/2 {
 			t.Errorf("%d of %d waiters asked at once", asked, waiters)
 		}
 		all.Wait()
@@ -154,12 +155,12 @@ func TestNotifiedWaitersDoNotAllAskAtOnce(t *testing.T) {
 func TestAHandOffCostsFewTries(t *testing.T) {
 	t.Parallel()
 	const replicas, rounds, delay, hold = 4, 50, time.Millisecond, 20 * time.Millisecond
-	inBubble(t, 5, func(f *fixture) {
-		delayReplies(delay, f.nodes...)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		fixture.DelayReplies(delay, f.Nodes...)
 		var all sync.WaitGroup
 		for range replicas {
-			u := f.user(redlock.Config{})
-			f.warmUp(u)
+			u := f.User(redlock.Config{})
+			f.WarmUp(u)
 			all.Go(func() {
 				for range rounds {
 					l, err := u.Lock(f.Context(), "k")
@@ -168,7 +169,7 @@ func TestAHandOffCostsFewTries(t *testing.T) {
 						return
 					}
 					time.Sleep(hold)
-					f.wantErr(l.Unlock(f.Context()))
+					f.WantErr(l.Unlock(f.Context()))
 					time.Sleep(hold / 2) // another client has it by then
 				}
 			})
@@ -177,7 +178,7 @@ func TestAHandOffCostsFewTries(t *testing.T) {
 		// There are three tries per handoff: by the new holder, by the former holder, and later by
 		// one more waiter.
 		handOffs := float64(replicas * rounds)
-		if tries := float64(f.nodes[0].Count("acquire")) / handOffs; tries > 3.3 {
+		if tries := float64(f.Nodes[0].Count("acquire")) / handOffs; tries > 3.3 {
 			t.Errorf("%.2f tries per handoff, want 3", tries)
 		}
 	})
@@ -187,21 +188,21 @@ func TestAHandOffCostsFewTries(t *testing.T) {
 // That client later releases it without a notification.
 func TestWaiterPollsQuicklyForAnotherLibrarysLock(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		delayReplies(time.Millisecond, f.nodes...)
-		first := f.user(redlock.Config{})
-		f.warmUp(first)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		fixture.DelayReplies(time.Millisecond, f.Nodes...)
+		first := f.User(redlock.Config{})
+		f.WarmUp(first)
 		for i := range 10 { // the outcome varies with the node asked
 			name := fmt.Sprint("k", i)
-			l := f.mustLock(first, name)
+			l := f.MustLock(first, name)
 			var won [2]<-chan time.Time
 			for i := range won {
-				u := f.user(redlock.Config{})
-				f.warmUp(u)
-				won[i] = f.lockInBackground(u, name)
+				u := f.User(redlock.Config{})
+				f.WarmUp(u)
+				won[i] = f.LockInBackground(u, name)
 			}
 			time.Sleep(time.Second)
-			for _, n := range f.nodes {
+			for _, n := range f.Nodes {
 				n.OnExecuted(func(x fakenode.Executed) {
 					if x.Script == "release" && x.Args[0] == name {
 						n.OnExecuted(nil)
@@ -209,9 +210,9 @@ func TestWaiterPollsQuicklyForAnotherLibrarysLock(t *testing.T) {
 					}
 				})
 			}
-			f.wantErr(l.Unlock(f.Context()))
+			f.WantErr(l.Unlock(f.Context()))
 			time.Sleep(200 * time.Millisecond)
-			for _, n := range f.nodes {
+			for _, n := range f.Nodes {
 				n.Delete(name)
 			}
 			freed := time.Now()
@@ -229,9 +230,9 @@ func TestWaiterPollsQuicklyForAnotherLibrarysLock(t *testing.T) {
 // No release is announced. A waiter finds the free lock on its timer, at most 15 s later.
 func TestUnannouncedReleaseCostsOnePoll(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.WarmUp(u)
 		for i, c := range []struct{ held, limit time.Duration }{
 			{10 * time.Millisecond, time.Second},
 			{1100 * time.Millisecond, 2 * time.Second},
@@ -239,10 +240,10 @@ func TestUnannouncedReleaseCostsOnePoll(t *testing.T) {
 			{time.Hour, 15 * time.Second},
 		} {
 			name := fmt.Sprint("k", i)
-			f.setKey(name, "ql1:A/1", 2*time.Hour)
-			won := f.lockInBackground(u, name)
+			f.SetKey(name, "ql1:A/1", 2*time.Hour)
+			won := f.LockInBackground(u, name)
 			time.Sleep(c.held)
-			for _, n := range f.nodes {
+			for _, n := range f.Nodes {
 				n.Delete(name)
 			}
 			freed := time.Now()
@@ -257,27 +258,27 @@ func TestUnannouncedReleaseCostsOnePoll(t *testing.T) {
 // state on the nodes.
 func TestCancelledWaiterLeavesNoState(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		f.warmUp(b)
-		before := len(f.nodes[0].Listeners())
-		l := f.mustLock(a, "k")
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+		f.WarmUp(b)
+		before := len(f.Nodes[0].Listeners())
+		l := f.MustLock(a, "k")
 		ctx, cancel := context.WithCancel(f.Context())
 		var ended time.Time
 		time.AfterFunc(10*time.Second, func() { ended = time.Now(); cancel() })
 		_, err := b.Lock(ctx, "k")
-		f.wantErr(err, redlock.ErrHeld, context.Canceled)
-		f.wantTook(ended, 0, 0)
+		f.WantErr(err, redlock.ErrHeld, context.Canceled)
+		f.WantTook(ended, 0, 0)
 		synctest.Wait()
-		for _, n := range f.nodes {
+		for _, n := range f.Nodes {
 			if left := n.Listeners(); len(left) != before {
 				t.Errorf("%v: channels %v are subscribed, want %d", n, left, before)
 			}
 		}
-		f.wantHeld(l)
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantHeld(l)
+		f.WantErr(l.Unlock(f.Context()))
 		synctest.Wait()
-		for _, n := range f.nodes {
+		for _, n := range f.Nodes {
 			if queue := n.Hash("ql:free:k"); queue != nil {
 				t.Errorf("%v still has the queue %v", n, queue)
 			}
@@ -290,16 +291,16 @@ func TestCancelledWaiterLeavesNoState(t *testing.T) {
 func TestWaitersStaggerRetriesAfterHolderCrash(t *testing.T) {
 	t.Parallel()
 	const waiters, left = 50, 5 * time.Second
-	inBubble(t, 5, func(f *fixture) {
-		delayReplies(time.Millisecond, f.nodes...)
-		f.setKey("k", "ql1:A/1", left)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		fixture.DelayReplies(time.Millisecond, f.Nodes...)
+		f.SetKey("k", "ql1:A/1", left)
 		ends := time.Now().Add(left)
 		ctx, cancel := context.WithCancel(f.Context())
 		var all sync.WaitGroup
 		won := make(chan time.Time, waiters)
 		for range waiters {
-			u := f.user(redlock.Config{})
-			f.warmUp(u)
+			u := f.User(redlock.Config{})
+			f.WarmUp(u)
 			all.Go(func() {
 				if _, err := u.Lock(ctx, "k"); err == nil {
 					won <- time.Now()
@@ -307,9 +308,9 @@ func TestWaitersStaggerRetriesAfterHolderCrash(t *testing.T) {
 			})
 		}
 		time.Sleep(time.Until(ends))
-		before := f.nodes[0].Count("acquire")
+		before := f.Nodes[0].Count("acquire")
 		time.Sleep(10 * time.Millisecond)
-		if n := f.nodes[0].Count("acquire") - before; n > waiters/4 {
+		if n := f.Nodes[0].Count("acquire") - before; n > waiters/4 {
 			t.Errorf("%d of %d waiters asked within 10 ms, want staggered retries", n, waiters)
 		}
 		if took := (<-won).Sub(ends); took > 10*time.Millisecond {
@@ -324,10 +325,10 @@ func TestWaitersStaggerRetriesAfterHolderCrash(t *testing.T) {
 // together.
 func TestWaitingCostsNextToNothing(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		f.warmUp(b)
-		l := f.mustLock(a, "k")
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+		f.WarmUp(b)
+		l := f.MustLock(a, "k")
 		ended := make(chan error, 1)
 		ctx, cancel := context.WithCancel(f.Context())
 		go func() {
@@ -335,7 +336,7 @@ func TestWaitingCostsNextToNothing(t *testing.T) {
 			ended <- err
 		}()
 		asked := func() (n int) {
-			for _, node := range f.nodes {
+			for _, node := range f.Nodes {
 				for command, count := range node.Counts() {
 					if command != "extend" && command != "plant" && command != "info" { // these are the holder's
 						n += count
@@ -353,9 +354,9 @@ func TestWaitingCostsNextToNothing(t *testing.T) {
 			}
 		}
 		cancel()
-		f.wantErr(<-ended, redlock.ErrHeld, context.Canceled)
-		f.wantHeld(l)
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(<-ended, redlock.ErrHeld, context.Canceled)
+		f.WantHeld(l)
+		f.WantErr(l.Unlock(f.Context()))
 	})
 }
 
@@ -363,21 +364,21 @@ func TestWaitingCostsNextToNothing(t *testing.T) {
 // must pick up the new expiry.
 func TestWaiterSeesAShortenedExpiry(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
 		cfg := redlock.Config{TTL: time.Minute, MaxTTL: time.Minute}
-		a, b := f.user(cfg), f.user(cfg)
-		f.warmUp(b)
-		for _, link := range b.links {
+		a, b := f.User(cfg), f.User(cfg)
+		f.WarmUp(b)
+		for _, link := range b.Links {
 			link.Faults().LosePublished(fakenode.Always)
 		}
 		const hold = 1500 * time.Millisecond
 		began := time.Now()
-		l := f.mustLock(a, "k", redlock.WithMinHold(hold))
-		time.AfterFunc(hold/3, func() { f.wantErr(l.Unlock(context.Background())) })
+		l := f.MustLock(a, "k", redlock.WithMinHold(hold))
+		time.AfterFunc(hold/3, func() { f.WantErr(l.Unlock(context.Background())) })
 		if _, err := b.Lock(f.Context(), "k"); err != nil {
 			t.Fatal(err)
 		}
-		f.wantTook(began, hold, hold+10*time.Millisecond)
+		f.WantTook(began, hold, hold+10*time.Millisecond)
 	})
 }
 
@@ -385,11 +386,11 @@ func TestWaiterSeesAShortenedExpiry(t *testing.T) {
 // the wait.
 func TestAWaitersErrorIsUpToDate(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
-		f.setKey("k", "ql1:A/1", time.Hour)
-		_, err := u.Lock(f.withTimeout(50*time.Minute), "k")
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.WarmUp(u)
+		f.SetKey("k", "ql1:A/1", time.Hour)
+		_, err := u.Lock(f.WithTimeout(50*time.Minute), "k")
 		var round *redlock.RoundError
 		if !errors.As(err, &round) {
 			t.Fatalf("got %v, want a RoundError", err)
@@ -403,18 +404,18 @@ func TestAWaitersErrorIsUpToDate(t *testing.T) {
 // A node that freezes just before a crashed holder's lock expires does not delay the takeover.
 func TestAFrozenNodeDoesNotDelayTheTakeover(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.WarmUp(u)
 		const left = 7 * time.Second
-		f.setKey("k", "ql1:A/1", left)
+		f.SetKey("k", "ql1:A/1", left)
 		began := time.Now()
-		time.AfterFunc(left-100*time.Millisecond, f.nodes[4].Pause)
+		time.AfterFunc(left-100*time.Millisecond, f.Nodes[4].Pause)
 		if _, err := u.Lock(f.Context(), "k"); err != nil {
 			t.Fatal(err)
 		}
-		f.wantTook(began, left, left+20*time.Millisecond)
-		f.nodes[4].Resume()
+		f.WantTook(began, left, left+20*time.Millisecond)
+		f.Nodes[4].Resume()
 	})
 }
 
@@ -425,15 +426,15 @@ func TestLockRetriesImmediatelyWhenNoTimeIsLeft(t *testing.T) {
 	for _, left := range []time.Duration{time.Second, 3 * time.Second, 7 * time.Second} {
 		t.Run(left.String(), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(f *fixture) {
-				u := f.user(redlock.Config{})
-				f.warmUp(u)
-				f.setKey("k", "ql1:A/1", left)
+			fixture.InBubble(t, 3, func(f *fixture.Fake) {
+				u := f.User(redlock.Config{})
+				f.WarmUp(u)
+				f.SetKey("k", "ql1:A/1", left)
 				began := time.Now()
 				if _, err := u.Lock(f.Context(), "k"); err != nil {
 					t.Fatal(err)
 				}
-				f.wantTook(began, left, left+10*time.Millisecond)
+				f.WantTook(began, left, left+10*time.Millisecond)
 			})
 		})
 	}
@@ -443,13 +444,13 @@ func TestLockRetriesImmediatelyWhenNoTimeIsLeft(t *testing.T) {
 // rate.
 func TestLockBacksOffForAKeyWithNoExpiry(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		var events eventRecorder
-		u := f.user(redlock.Config{Observer: events.observer()})
-		f.setKey("k", "an application's", 0)
-		_, err := u.Lock(f.withTimeout(30*time.Second), "k")
-		f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
-		if n := events.rounds(); n > 10 {
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		var events fixture.EventRecorder
+		u := f.User(redlock.Config{Observer: events.Observer()})
+		f.SetKey("k", "an application's", 0)
+		_, err := u.Lock(f.WithTimeout(30*time.Second), "k")
+		f.WantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+		if n := events.Rounds(); n > 10 {
 			t.Errorf("asked %d times in 30s, want at most 10", n)
 		}
 	})
@@ -458,26 +459,26 @@ func TestLockBacksOffForAKeyWithNoExpiry(t *testing.T) {
 // Regression test: Lock waited forever, and silently, for a name that is an application's hash.
 func TestLockLogsWhyItWaits(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		var logs logBuffer
-		u := f.user(redlock.Config{Logger: logs.logger()})
-		for _, n := range f.nodes {
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		var logs fixture.LogBuffer
+		u := f.User(redlock.Config{Logger: logs.Logger()})
+		for _, n := range f.Nodes {
 			n.SetHash("k", map[string]string{"the application's": "data"}, 0)
 		}
-		_, err := u.Lock(f.withTimeout(500*time.Millisecond), "k")
-		f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+		_, err := u.Lock(f.WithTimeout(500*time.Millisecond), "k")
+		f.WantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 		if text := logs.String(); text != "" {
 			f.Errorf("logged too early: %s", text)
 		}
 		for range 3 {
-			_, err = u.Lock(f.withTimeout(10*time.Second), "k")
-			f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+			_, err = u.Lock(f.WithTimeout(10*time.Second), "k")
+			f.WantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 		}
 		if text := logs.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "WRONGTYPE") {
 			f.Errorf("logged %q, want one line with the reason", text)
 		}
-		_, err = u.Lock(f.withTimeout(time.Minute), "k")
-		f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+		_, err = u.Lock(f.WithTimeout(time.Minute), "k")
+		f.WantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 		if text := logs.String(); strings.Count(text, "\n") != 2 {
 			f.Errorf("logged %q, want it again after a minute", text)
 		}
@@ -488,7 +489,7 @@ func TestLockLogsWhyItWaits(t *testing.T) {
 // from its head.
 func TestLeavingALongWaitQueueIsFast(t *testing.T) {
 	t.Parallel()
-	c, err := newClient(t, redlock.Config{Addrs: []string{"127.0.0.1:1"}})
+	c, err := fixture.NewClient(t, redlock.Config{Addrs: []string{"127.0.0.1:1"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -507,13 +508,13 @@ func TestLeavingALongWaitQueueIsFast(t *testing.T) {
 
 func TestLockWaitsForNodesThatAreDown(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		for _, n := range f.nodes {
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		for _, n := range f.Nodes {
 			n.Faults().Down(true)
 		}
 		time.AfterFunc(time.Minute, func() {
-			for _, n := range f.nodes[:2] {
+			for _, n := range f.Nodes[:2] {
 				n.Faults().Down(false)
 			}
 		})
@@ -521,23 +522,23 @@ func TestLockWaitsForNodesThatAreDown(t *testing.T) {
 		if _, err := u.Lock(f.Context(), "k"); err != nil {
 			t.Fatal(err)
 		}
-		f.wantTook(began, time.Minute, time.Minute+1100*time.Millisecond)
+		f.WantTook(began, time.Minute, time.Minute+1100*time.Millisecond)
 	})
 }
 
 func TestLockGivesUpWithItsContext(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
-		for _, n := range f.nodes[:2] {
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		u := f.User(redlock.Config{})
+		f.WarmUp(u)
+		for _, n := range f.Nodes[:2] {
 			n.Refuse("NOAUTH Authentication required.")
 		}
 		ctx, cancel := context.WithCancelCause(f.Context())
 		time.AfterFunc(time.Second, func() { cancel(errors.New("a cause of the caller's")) })
 		_, err := u.Lock(ctx, "k")
-		f.wantErr(err, redlock.ErrNoQuorum, context.Canceled)
-		if text := fmt.Sprint(err); len(f.roundError(err).Errs) != 2 ||
+		f.WantErr(err, redlock.ErrNoQuorum, context.Canceled)
+		if text := fmt.Sprint(err); len(f.RoundError(err).Errs) != 2 ||
 			!strings.Contains(text, "; nodes node0:6379, node1:6379: lock: ") ||
 			strings.Count(text, "NOAUTH") != 1 {
 			t.Errorf("got %q, want the last answer of both nodes", text)
@@ -547,24 +548,24 @@ func TestLockGivesUpWithItsContext(t *testing.T) {
 
 func TestCloseWhileCallersWait(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		f.mustLock(f.user(redlock.Config{}), "k")
-		u := f.user(redlock.Config{})
-		f.warmUp(u)
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		f.MustLock(f.User(redlock.Config{}), "k")
+		u := f.User(redlock.Config{})
+		f.WarmUp(u)
 		var all sync.WaitGroup
 		for range 10 {
 			all.Go(func() {
 				_, err := u.Lock(context.Background(), "k")
-				f.wantErr(err, redlock.ErrClosed)
+				f.WantErr(err, redlock.ErrClosed)
 			})
 		}
 		time.Sleep(100 * time.Millisecond)
 		began := time.Now()
-		f.wantErr(u.Close())
+		f.WantErr(u.Close())
 		all.Wait()
-		f.wantTook(began, 0, 0)
+		f.WantTook(began, 0, 0)
 		synctest.Wait()
-		for _, n := range f.nodes {
+		for _, n := range f.Nodes {
 			if left := n.Listeners(); len(left) != 1 { // the other client's health check
 				t.Errorf("%v: channels %v are subscribed, want one", n, left)
 			}
@@ -585,24 +586,24 @@ func TestAWaitThatEndsOnASplit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			forEachWaitingCall(t, func(f *fixture, u *user, call waitingCall) {
+			forEachWaitingCall(t, func(f *fixture.Fake, u *fixture.User, call waitingCall) {
 				split := func() {
 					for i, other := range []string{"x", "y", "z"} {
-						f.nodes[i].Set("k", "ql1:"+other+"/!", time.Hour)
+						f.Nodes[i].Set("k", "ql1:"+other+"/!", time.Hour)
 					}
-					f.nodes[2].Faults().Down(scene.nodeFails)
+					f.Nodes[2].Faults().Down(scene.nodeFails)
 				}
 				if scene.wasHeld {
-					f.setKey("k", "other", time.Hour)
+					f.SetKey("k", "other", time.Hour)
 					time.AfterFunc(time.Second, split)
 				} else {
 					split()
 				}
 				go func() { // gives up in the client's queue
 					time.Sleep(5 * time.Second)
-					f.wantErr(call(f.Context(), u, longWork, redlock.WithMaxWait(time.Second)), scene.want)
+					f.WantErr(call(f.Context(), u, longWork, redlock.WithMaxWait(time.Second)), scene.want)
 				}()
-				f.wantErr(call(f.withTimeout(10*time.Second), u, longWork, redlock.WithMaxWait(time.Hour)),
+				f.WantErr(call(f.WithTimeout(10*time.Second), u, longWork, redlock.WithMaxWait(time.Hour)),
 					scene.want, context.DeadlineExceeded)
 			})
 		})
@@ -613,18 +614,18 @@ func TestAWaitThatEndsOnASplit(t *testing.T) {
 // held.
 func TestSplitVotesAreNotLoggedAsQuarantine(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
+	fixture.InBubble(t, 5, func(f *fixture.Fake) {
 		var log bytes.Buffer
-		a := f.user(redlock.Config{Logger: slog.New(slog.NewTextHandler(&log, warnings))})
-		f.warmUp(a)
+		a := f.User(redlock.Config{Logger: slog.New(slog.NewTextHandler(&log, fixture.Warnings))})
+		f.WarmUp(a)
 		for i, other := range []string{"x", "x", "y", "y", "z"} {
-			f.nodes[i].Set("k", "ql1:"+other+"/!", 3*time.Second)
+			f.Nodes[i].Set("k", "ql1:"+other+"/!", 3*time.Second)
 		}
 		began := time.Now()
 		l, err := a.Lock(f.Context(), "k")
-		f.wantErr(err)
-		f.wantTook(began, 3*time.Second, 4*time.Second)
-		f.wantErr(l.Unlock(f.Context()))
+		f.WantErr(err)
+		f.WantTook(began, 3*time.Second, 4*time.Second)
+		f.WantErr(l.Unlock(f.Context()))
 		synctest.Wait()
 		if log.Len() > 0 {
 			f.Errorf("logged: %s", log.String())
@@ -647,20 +648,20 @@ func TestCrashedContenderDoesNotBlockTheLock(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(c.trip, " of ", c.timeout), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(f *fixture) {
-				a, b := f.user(redlock.Config{}), f.user(redlock.Config{NodeTimeout: c.timeout})
-				delayReplies(c.trip, f.nodes...)
-				l := f.mustLock(a, "k")
-				won := f.lockInBackground(b, "k")
+			fixture.InBubble(t, 5, func(f *fixture.Fake) {
+				a, b := f.User(redlock.Config{}), f.User(redlock.Config{NodeTimeout: c.timeout})
+				fixture.DelayReplies(c.trip, f.Nodes...)
+				l := f.MustLock(a, "k")
+				won := f.LockInBackground(b, "k")
 				time.Sleep(time.Second)
-				f.wantErr(l.Unlock(f.Context()))
+				f.WantErr(l.Unlock(f.Context()))
 				<-won
 				time.Sleep(time.Second)
-				for _, n := range f.nodes[:2] {
+				for _, n := range f.Nodes[:2] {
 					n.Set("k", "ql1:dead/1", 30*time.Second)
 				}
 				began := time.Now()
-				if took := (<-f.lockInBackground(b, "k")).Sub(began); took > 500*time.Millisecond {
+				if took := (<-f.LockInBackground(b, "k")).Sub(began); took > 500*time.Millisecond {
 					t.Errorf("won after %v, want no wait for the crashed client's keys", took)
 				}
 			})
@@ -678,35 +679,35 @@ func TestAReleaseIsNeverMissed(t *testing.T) {
 			5 * time.Millisecond, 10 * time.Millisecond, 15 * time.Millisecond, 25 * time.Millisecond} {
 			t.Run(fmt.Sprint("unlocked ", gap, " after it"), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 5, func(f *fixture) {
-					a, b := f.user(redlock.Config{TTL: 30 * time.Second}), f.user(redlock.Config{})
-					f.warmUp(b)
-					l := f.mustLock(a, "k")
-					for _, link := range b.links {
+				fixture.InBubble(t, 5, func(f *fixture.Fake) {
+					a, b := f.User(redlock.Config{TTL: 30 * time.Second}), f.User(redlock.Config{})
+					f.WarmUp(b)
+					l := f.MustLock(a, "k")
+					for _, link := range b.Links {
 						link.Faults().DelayRequests(fakenode.Fixed(10 * time.Millisecond))
 					}
 					var once sync.Once
-					f.nodes[2].OnExecuted(func(x fakenode.Executed) {
+					f.Nodes[2].OnExecuted(func(x fakenode.Executed) {
 						if x.Script == "acquire" && x.Reply[0] == '-' {
 							once.Do(func() {
-								go func() { time.Sleep(gap); f.wantErr(l.Unlock(context.Background())) }()
+								go func() { time.Sleep(gap); f.WantErr(l.Unlock(context.Background())) }()
 							})
 						}
 					})
 					began := time.Now()
-					if _, err := b.Lock(f.withTimeout(20*time.Second), "k"); err != nil {
+					if _, err := b.Lock(f.WithTimeout(20*time.Second), "k"); err != nil {
 						t.Fatal(err)
 					}
-					f.wantTook(began, 0, 100*time.Millisecond)
+					f.WantTook(began, 0, 100*time.Millisecond)
 				})
 			})
 		}
 	})
 	t.Run("the subscriptions break before the release", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			a, b := f.user(redlock.Config{TTL: 30 * time.Second}), f.user(redlock.Config{})
-			l := f.mustLock(a, "k")
+		fixture.InBubble(t, 5, func(f *fixture.Fake) {
+			a, b := f.User(redlock.Config{TTL: 30 * time.Second}), f.User(redlock.Config{})
+			l := f.MustLock(a, "k")
 			won := make(chan time.Time)
 			go func() {
 				if _, err := b.Lock(f.Context(), "k"); err != nil {
@@ -715,11 +716,11 @@ func TestAReleaseIsNeverMissed(t *testing.T) {
 				won <- time.Now()
 			}()
 			time.Sleep(100 * time.Millisecond)
-			for _, n := range f.nodes {
+			for _, n := range f.Nodes {
 				n.Faults().DelayRequests(fakenode.Fixed(20 * time.Millisecond)) // resubscribing takes time
 				n.BreakListeners()
 			}
-			f.wantErr(l.Unlock(f.Context()))
+			f.WantErr(l.Unlock(f.Context()))
 			freed := time.Now()
 			if took := (<-won).Sub(freed); took > 200*time.Millisecond {
 				t.Errorf("the waiter won %v after the release", took)
@@ -734,21 +735,21 @@ func TestWaitersCostLittleAndLeaveNothing(t *testing.T) {
 	t.Parallel()
 	t.Run("fifty waiters share their requests", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-			f.mustLock(a, "k", redlock.WithMaxHold(5*time.Second))
-			f.warmUp(b)
-			before := f.nodes[0].Count("acquire")
+		fixture.InBubble(t, 5, func(f *fixture.Fake) {
+			a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+			f.MustLock(a, "k", redlock.WithMaxHold(5*time.Second))
+			f.WarmUp(b)
+			before := f.Nodes[0].Count("acquire")
 			var all sync.WaitGroup
 			for range 50 {
 				all.Go(func() {
-					_, err := b.Lock(f.withTimeout(4*time.Second), "k")
-					f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+					_, err := b.Lock(f.WithTimeout(4*time.Second), "k")
+					f.WantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 				})
 			}
 			all.Wait()
 			synctest.Wait()
-			if n := f.nodes[0].Count("acquire") - before; n > 10 {
+			if n := f.Nodes[0].Count("acquire") - before; n > 10 {
 				t.Errorf("node 0 was asked %d times in 4s, want at most 10", n)
 			}
 			if n := b.WaitQueues(); n != 0 {
@@ -758,9 +759,9 @@ func TestWaitersCostLittleAndLeaveNothing(t *testing.T) {
 	})
 	t.Run("a thousand names, half of them given up", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(f *fixture) {
-			a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-			f.warmUp(b)
+		fixture.InBubble(t, 3, func(f *fixture.Fake) {
+			a, b := f.User(redlock.Config{}), f.User(redlock.Config{})
+			f.WarmUp(b)
 			var all sync.WaitGroup
 			for i := range 1000 {
 				name := fmt.Sprint("k", i)
@@ -770,9 +771,9 @@ func TestWaitersCostLittleAndLeaveNothing(t *testing.T) {
 				}
 				all.Go(func() {
 					if i%2 == 0 {
-						_, err := b.Lock(f.withTimeout(time.Second), name)
-						f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
-						f.wantErr(l.Unlock(f.Context()))
+						_, err := b.Lock(f.WithTimeout(time.Second), name)
+						f.WantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+						f.WantErr(l.Unlock(f.Context()))
 						return
 					}
 					time.AfterFunc(500*time.Millisecond, func() { l.Unlock(context.Background()) })
@@ -781,12 +782,12 @@ func TestWaitersCostLittleAndLeaveNothing(t *testing.T) {
 						t.Error(err)
 						return
 					}
-					f.wantErr(lb.Unlock(f.Context()))
+					f.WantErr(lb.Unlock(f.Context()))
 				})
 			}
 			all.Wait()
 			synctest.Sleep(3 * time.Second) // subscriptions outlast their waiters by 2 s
-			for i, n := range f.nodes {
+			for i, n := range f.Nodes {
 				if left := n.Listeners(); len(left) != 2 { // one per client, for the health check
 					t.Errorf("node %d: %d channels are subscribed, want 2", i, len(left))
 				}
@@ -808,16 +809,16 @@ func TestWaitErrorMatchesContextAndLastAnswer(t *testing.T) {
 	for _, delay := range []time.Duration{0, 30 * time.Millisecond, 70 * time.Millisecond} {
 		t.Run(fmt.Sprint("deadline, nodes take ", delay), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(f *fixture) {
-				f.mustLock(f.user(redlock.Config{Identity: "A"}), "k")
-				b := f.user(redlock.Config{})
-				f.warmUp(b)
-				delayReplies(delay, f.nodes...)
+			fixture.InBubble(t, 5, func(f *fixture.Fake) {
+				f.MustLock(f.User(redlock.Config{Identity: "A"}), "k")
+				b := f.User(redlock.Config{})
+				f.WarmUp(b)
+				fixture.DelayReplies(delay, f.Nodes...)
 				began := time.Now()
-				_, err := b.Lock(f.withTimeout(200*time.Millisecond), "k")
-				f.wantTook(began, 200*time.Millisecond, 200*time.Millisecond)
-				f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
-				if holder := f.roundError(err).Holder; holder != "A" {
+				_, err := b.Lock(f.WithTimeout(200*time.Millisecond), "k")
+				f.WantTook(began, 200*time.Millisecond, 200*time.Millisecond)
+				f.WantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+				if holder := f.RoundError(err).Holder; holder != "A" {
 					t.Errorf("holder %q, want A", holder)
 				}
 			})
@@ -826,19 +827,19 @@ func TestWaitErrorMatchesContextAndLastAnswer(t *testing.T) {
 	t.Run("no deadline, all nodes slower than NodeTimeout", func(t *testing.T) {
 		t.Parallel()
 		for _, ignored := range []time.Duration{0, time.Minute} {
-			inBubble(t, 5, func(f *fixture) {
-				u := f.user(redlock.Config{NodeTimeout: shortTimeout})
-				f.warmUp(u)
-				for _, n := range f.nodes {
+			fixture.InBubble(t, 5, func(f *fixture.Fake) {
+				u := f.User(redlock.Config{NodeTimeout: fixture.ShortTimeout})
+				f.WarmUp(u)
+				for _, n := range f.Nodes {
 					n.Faults().IgnoreDeadlines(ignored)
 				}
-				delayReplies(time.Second, f.nodes...)
-				err := f.tryLock(u, "k")
-				f.wantErr(err, redlock.ErrNoQuorum)
-				if n := len(f.roundError(err).Errs); n < 3 {
+				fixture.DelayReplies(time.Second, f.Nodes...)
+				err := f.TryLock(u, "k")
+				f.WantErr(err, redlock.ErrNoQuorum)
+				if n := len(f.RoundError(err).Errs); n < 3 {
 					t.Errorf("the error names %d nodes, want all that did not vote: %v", n, err)
 				}
-				for _, node := range f.roundError(err).Errs {
+				for _, node := range f.RoundError(err).Errs {
 					if errors.Is(node, context.DeadlineExceeded) || errors.Is(node, context.Canceled) {
 						t.Errorf("%v matches a context error, but the caller's context has not ended", node)
 					}
@@ -851,21 +852,21 @@ func TestWaitErrorMatchesContextAndLastAnswer(t *testing.T) {
 
 func TestAQueuedCallThatGivesUpMakesNoBid(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(f *fixture) {
-		var events eventRecorder
-		u := f.user(redlock.Config{Observer: events.observer()})
-		held := f.mustLock(f.user(redlock.Config{}), "k")
-		first := f.lockInBackground(u, "k")
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
+		var events fixture.EventRecorder
+		u := f.User(redlock.Config{Observer: events.Observer()})
+		held := f.MustLock(f.User(redlock.Config{}), "k")
+		first := f.LockInBackground(u, "k")
 		time.Sleep(100 * time.Millisecond)
-		before := events.rounds()
-		_, err := u.Lock(f.withTimeout(100*time.Millisecond), "k")
-		f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
-		if got := events.rounds() - before; got != 0 {
+		before := events.Rounds()
+		_, err := u.Lock(f.WithTimeout(100*time.Millisecond), "k")
+		f.WantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+		if got := events.Rounds() - before; got != 0 {
 			f.Errorf("got %d rounds, want none", got)
 		}
 		released := time.Now()
-		f.wantErr(held.Unlock(f.Context()))
+		f.WantErr(held.Unlock(f.Context()))
 		<-first
-		f.wantTook(released, 0, 10*time.Millisecond) // the first call has kept its subscription
+		f.WantTook(released, 0, 10*time.Millisecond) // the first call has kept its subscription
 	})
 }

@@ -135,7 +135,7 @@ var accessMutants = []Mutant{
 		File:    "redlock/config.go",
 		Old:     "if cfg.TLSConfig != nil &&",
 		New:     "if false &&",
-		Package: "./redlock",
+		Package: "./redlock/internal/servertest",
 		Run:     "^TestATLSConfigNeedsAnAddressWithTLS$",
 	},
 	{

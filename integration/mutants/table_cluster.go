@@ -67,7 +67,7 @@ var clusterMutants = []Mutant{
 		File:    "internal/nodes/guard/run.go",
 		Old:     "\treturn g.checkMigration(ctx, batch)\n",
 		New:     "\treturn nil\n",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestAbandonedMigrationRestartsTheQuarantine$",
 	},
 	{
@@ -76,7 +76,7 @@ var clusterMutants = []Mutant{
 		File:    "internal/nodes/guard/admission.go",
 		Old:     " OnlyAt: server,",
 		New:     "",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestAdmissionStaysWithTheServerThatItQuotes$",
 	},
 	{
@@ -94,7 +94,7 @@ var clusterMutants = []Mutant{
 		File:    "internal/nodes/guard/run.go",
 		Old:     "id != \"\" && id != g.lastID && !g.off",
 		New:     "id == \"never\"",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestSuccessorDoesNotVouchForTheOldPrimary$",
 	},
 	{
@@ -103,7 +103,7 @@ var clusterMutants = []Mutant{
 		File:    "internal/nodes/guard/admission.go",
 		Old:     "mode = modeLower",
 		New:     "mode = modeNormal",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestRemovedReplicasStopCounting$",
 	},
 	{
@@ -112,7 +112,7 @@ var clusterMutants = []Mutant{
 		File:    "internal/nodes/guard/replicaset.go",
 		Old:     "isMinority && g.mayCheckMembers()",
 		New:     "isMinority && false",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestRemovedReplicasStopCounting$",
 	},
 	{
@@ -121,7 +121,7 @@ var clusterMutants = []Mutant{
 		File:    "internal/nodes/guard/replicaset.go",
 		Old:     " && members.Replicas <= state.Replicas",
 		New:     "",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestListedReplicaStillCounts$",
 	},
 	{
@@ -130,7 +130,7 @@ var clusterMutants = []Mutant{
 		File:    "internal/nodes/guard/replicaset.go",
 		Old:     "listsOnlyConnected := ok &&",
 		New:     "listsOnlyConnected := (ok || true) &&",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestListedReplicaStillCounts$",
 	},
 	{
@@ -148,7 +148,7 @@ var clusterMutants = []Mutant{
 		File:    "internal/nodes/guard/replicaset.go",
 		Old:     "&& members.SlotlessPrimary",
 		New:     "&& false",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestPromotedOneOfThreeDoesNotVoteAlone$",
 	},
 	{
@@ -157,7 +157,7 @@ var clusterMutants = []Mutant{
 		File:    "internal/nodes/guard/handshake.go",
 		Old:     "if g.info.isCurrent() {",
 		New:     "if s := g.info.cached(); s.refusal != nil {\nreturn info, s.refusal, nil\n} else if g.info.isCurrent() {",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestMemberThatWasAReplicaVotesAfterItsPromotion$",
 	},
 	{

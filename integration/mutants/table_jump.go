@@ -8,7 +8,7 @@ var jumpMutants = []Mutant{
 		File:    "internal/nodes/guard/clockwatch.go",
 		Old:     "g.clock.addJump(j)",
 		New:     "_ = g",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestAJumpOfAllNodesGivesNoSecondHolder$",
 	},
 	{
@@ -17,7 +17,7 @@ var jumpMutants = []Mutant{
 		File:    "internal/nodes/guard/jump.go",
 		Old:     "unexplained+j.slew",
 		New:     "unexplained",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestAJumpOfAllNodesGivesNoSecondHolder$",
 	},
 	{
@@ -26,7 +26,7 @@ var jumpMutants = []Mutant{
 		File:    "internal/nodes/guard/jump.go",
 		Old:     "j.step - max(wallShift, 0)",
 		New:     "j.step - 0*wallShift",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestAPausedMachineGoesOnOnceItsClockIsSet$",
 	},
 	{
@@ -35,7 +35,7 @@ var jumpMutants = []Mutant{
 		File:    "internal/nodes/guard/nodeclock.go",
 		Old:     "c.jumpLeft(j, now) > c.jumpLeft(c.jump, now)",
 		New:     "c.jumpLeft(j, now) > 0",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestASmallJumpDoesNotShortenTheWaitAfterALargeOne$",
 	},
 }

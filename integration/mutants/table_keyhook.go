@@ -8,7 +8,7 @@ var keyHookMutants = []Mutant{
 		File:    "internal/redis/redisnode/keyprobe.go",
 		Old:     "return err == nil && plain != script, err",
 		New:     "return plain == script+\"!\", err",
-		Package: "./redlock",
+		Package: "./redlock/internal/servertest",
 		Run:     "^TestRealAHookThatMissesTheKeysOfScriptsIsRefused$",
 	},
 	{
@@ -17,7 +17,7 @@ var keyHookMutants = []Mutant{
 		File:    "internal/nodes/guard/keyhook.go",
 		Old:     "voidVotes(batch, refusal)",
 		New:     "_ = refusal",
-		Package: "./redlock",
+		Package: "./redlock/internal/servertest",
 		Run:     "^TestRealAHookThatIsAddedLaterIsRefused$",
 	},
 	{
@@ -26,7 +26,7 @@ var keyHookMutants = []Mutant{
 		File:    "internal/redis/redisnode/keyprobe.go",
 		Old:     "return plain != key && plain != script, nil",
 		New:     "return false, nil",
-		Package: "./redlock",
+		Package: "./redlock/internal/servertest",
 		Run:     "^TestAHookOfAClusterClientIsRefused$",
 	},
 }

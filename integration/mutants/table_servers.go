@@ -8,7 +8,7 @@ var serverMutants = []Mutant{
 		File:    "internal/nodes/guard/unsafe.go",
 		Old:     "!redisnode.IsTestServerReply(reply) || g.lastID != \"\"",
 		New:     "g.lastID != \"\"",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestGuardWithoutInfo$",
 	},
 	{
@@ -26,7 +26,7 @@ var serverMutants = []Mutant{
 		File:    "internal/nodes/guard/serverinfo.go",
 		Old:     "refusal = checkProduct(details)",
 		New:     "refusal = nil",
-		Package: "./redlock",
+		Package: "./redlock/internal/servertest",
 		Run:     "^TestRealAnUnsafeServerIsRefusedUnlessTheGuardIsOff$",
 	},
 	{
@@ -44,7 +44,7 @@ var serverMutants = []Mutant{
 		File:    "internal/nodes/guard/admission.go",
 		Old:     "case g.isBelowMinReplicas(state):",
 		New:     "case false:",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestTheClientEnforcesMinReplicasWhereScriptsIgnoreIt$",
 	},
 	{
@@ -53,7 +53,7 @@ var serverMutants = []Mutant{
 		File:    "internal/nodes/guard/replicaset.go",
 		Old:     "if s.belowMin {",
 		New:     "if false {",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestTheClientEnforcesMinReplicasWhereScriptsIgnoreIt$",
 	},
 	{
@@ -89,7 +89,7 @@ var serverMutants = []Mutant{
 		File:    "internal/protocol/script/admit.lua",
 		Old:     "math.max(node.servers, server.listed)",
 		New:     "node.servers",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestAnEmptyServerNeedsAMajorityOfThoseThatSentinelsList$",
 	},
 	{
@@ -107,7 +107,7 @@ var serverMutants = []Mutant{
 		File:    "internal/nodes/guard/listing.go",
 		Old:     "return counted, nil, nil",
 		New:     "return counted * 0, nil, nil",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestACutOffPrimaryStaysStoppedAfterAFlush$",
 	},
 	{
@@ -116,7 +116,7 @@ var serverMutants = []Mutant{
 		File:    "internal/nodes/guard/listing.go",
 		Old:     "if list.obstacle != nil && sawReplica {",
 		New:     "if false {",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestAnOwnFailoverClientIsRefusedWhileNothingStopsAnOldPrimary$",
 	},
 	{
@@ -125,7 +125,7 @@ var serverMutants = []Mutant{
 		File:    "internal/nodes/guard/listing.go",
 		Old:     "g.sawReplica = g.sawReplica || state.Replicas > 0 || g.replicas.servers > 1",
 		New:     "g.sawReplica = state.Replicas > 0",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestAnOwnFailoverClientIsRefusedWhileNothingStopsAnOldPrimary$",
 	},
 	{
@@ -134,7 +134,7 @@ var serverMutants = []Mutant{
 		File:    "internal/nodes/guard/listing.go",
 		Old:     "if !sawCount || state.Replicas > 0 {",
 		New:     "if _ = sawCount; state.Replicas > 0 {",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestAnOwnFailoverClientResumesWhenAnOperatorAdmitsTheLastServer$",
 	},
 	{
@@ -143,7 +143,7 @@ var serverMutants = []Mutant{
 		File:    "internal/nodes/guard/listing.go",
 		Old:     " || members.SlotlessPrimary",
 		New:     "",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestAnEmptyServerWaitsForAPrimaryWithoutSlots$",
 	},
 	{
@@ -152,7 +152,7 @@ var serverMutants = []Mutant{
 		File:    "internal/nodes/guard/failover.go",
 		Old:     "return g.lastID != id &&",
 		New:     "return false && g.lastID != id &&",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestAPromotedServerThatRestartsEmptyWaitsForTheOldPrimary$",
 	},
 	{
@@ -170,7 +170,7 @@ var serverMutants = []Mutant{
 		File:    "internal/protocol/redisinfo/members.go",
 		Old:     "min(listed, alwaysCounted)",
 		New:     "min(listed, 1)",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestDeadMembersOfAClusterCountOnlyUpToThreeServers$",
 	},
 	{
@@ -206,7 +206,7 @@ var serverMutants = []Mutant{
 		File:    "internal/protocol/redisinfo/members.go",
 		Old:     "slices.Contains(flags, \"fail\")",
 		New:     "strings.Contains(fields[memberFlags], \"fail\")",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestDeadMembersOfAClusterCountOnlyUpToThreeServers$",
 	},
 	{
@@ -215,7 +215,7 @@ var serverMutants = []Mutant{
 		File:    "internal/nodes/guard/listing.go",
 		Old:     "members.Servers()",
 		New:     "1 + members.Replicas",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestDeadMembersOfAClusterCountOnlyUpToThreeServers$",
 	},
 }

@@ -8,7 +8,7 @@ var spareMutants = []Mutant{
 		File:    "internal/protocol/script/spare.lua",
 		Old:     "if owner and call('EXISTS', lock) == 0 then",
 		New:     "if false then",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^(TestAnEvictedLockKeepsItsHolder)$",
 	},
 	{
@@ -179,7 +179,7 @@ var spareMutants = []Mutant{
 		File:    "internal/nodes/guard/spares.go",
 		Old:     "g.settings.ReadOnly || !g.info",
 		New:     "true || !g.info",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^(TestAnIdleClientSweepsAFullNode)$",
 	},
 	{
@@ -188,7 +188,7 @@ var spareMutants = []Mutant{
 		File:    "internal/nodes/guard/spares.go",
 		Old:     "w.mayEvict || !w.described",
 		New:     "w.mayEvict",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^(TestTheFirstCallOfAClientSeesASpare)$",
 	},
 	{
@@ -197,7 +197,7 @@ var spareMutants = []Mutant{
 		File:    "internal/nodes/guard/spares.go",
 		Old:     "!w.described && err != nil",
 		New:     "false && err != nil",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^(TestAClientKeepsSparesIfItsFirstInfoFails)$",
 	},
 	{
@@ -215,7 +215,7 @@ var spareMutants = []Mutant{
 		File:    "internal/nodes/guard/spares.go",
 		Old:     "w.mayEvict || details.MayEvict",
 		New:     "details.MayEvict",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^(TestSparesFollowAPolicyThatChanges)$",
 	},
 	{
@@ -224,7 +224,7 @@ var spareMutants = []Mutant{
 		File:    "internal/protocol/script/lists.lua",
 		Old:     "if mayBeEvicted and",
 		New:     "if false and",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^(TestAnEvictionLetsNoLaterListGrantLocks)$",
 	},
 	{
@@ -233,7 +233,7 @@ var spareMutants = []Mutant{
 		File:    "internal/protocol/script/lists.lua",
 		Old:     " or hasLapsed()",
 		New:     "",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^(TestTheNameOfAnUnusedNodeLapsesWithoutATTL)$",
 	},
 	{
@@ -242,7 +242,7 @@ var spareMutants = []Mutant{
 		File:    "internal/nodes/member/member.go",
 		Old:     "err == nil && !m.settings.Guard",
 		New:     "false",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestAClientWithoutTheGuardSweepsWhileItIsUsed$",
 	},
 }

@@ -118,7 +118,7 @@ var voteMutants = []Mutant{
 		File:    "quorum/vote/skew.go",
 		Old:     "return factor / (2 - factor)",
 		New:     "return 1.0/12 + 0*factor",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^(TestSmallDriftFactorWarnsOfSlewing)$",
 	},
 	{

@@ -1,0 +1,79 @@
+package servertest
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+func TestRealNodeRecordsThatItDidNotSync(t *testing.T) {
+	t.Parallel()
+	f := onRealNodes(t, 1, redisproc.WithConfig("appendonly yes", "appendfsync always"))
+	cfg := redlock.Config{TrustAOF: true}
+	f.must(f.admitted(cfg).Close())
+	visit := func() (since any) {
+		c := f.open(cfg)
+		defer c.Close()
+		waitUntil(t, "the client has seen the server", func() bool {
+			node := c.Nodes(t.Context())[0]
+			return node.Err == nil || strings.Contains(node.Err.Error(), "restarted")
+		})
+		return f.do([]int{0}, "HGET", "ql:node", "since")
+	}
+	for _, last := range []string{"always", "everysec"} {
+		f.do([]int{0}, "CONFIG", "SET", "appendfsync", "everysec")
+		visit()
+		f.do([]int{0}, "CONFIG", "SET", "appendfsync", last)
+		before := visit()
+		// Under everysec a slow disk delays even the write to the file.
+		f.do([]int{0}, "CONFIG", "SET", "appendfsync", "always")
+		f.must(f.servers[0].Kill())
+		f.must(f.servers[0].Restart(false))
+		if kept := visit() == before; kept != (last == "always") {
+			t.Errorf("last seen with appendfsync %s: the record was kept: %v", last, kept)
+		}
+	}
+}
+
+// A remote backup makes Redis create its replication backlog, as an atomic move of slots does.
+func TestRealBackupStartsNoQuarantine(t *testing.T) {
+	t.Parallel()
+	f := onRealNodes(t, 1)
+	c := f.admitted(redlock.Config{})
+	record := func(field string) any { return f.do([]int{0}, "HGET", "ql:node", field) }
+	id, since := record("id"), record("since")
+	conn, err := net.Dial("tcp", f.servers[0].Addr())
+	f.must(err)
+	defer conn.Close()
+	_, err = fmt.Fprint(conn, "SYNC\r\n")
+	f.must(err)
+	waitUntil(t, "the new ID is recorded", func() bool {
+		return c.Nodes(t.Context())[0].Err == nil && record("id") != id
+	})
+	if got := record("since"); got != since {
+		t.Errorf("the dataset counts from %v, want %v as before", got, since)
+	}
+}
+
+func TestRealNodeWithoutAPermissionDoesNotVote(t *testing.T) {
+	t.Parallel()
+	f := onRealNodes(t, 1, redisproc.WithACL("user locks on >secret ~* &* +@all"))
+	c := f.admitted(redlock.Config{Addrs: []string{"redis://locks:secret@" + f.servers[0].Addr()}})
+	f.do([]int{0}, "HSET", "ql:h:-pttl", "token", "1") // only a name with an old counter needs PTTL
+	for _, rule := range []string{"-set", "-hget", "-hset", "-pttl", "-pexpire"} {
+		f.do([]int{0}, "ACL", "SETUSER", "locks", "+@all", rule)
+		if _, err := c.TryLock(t.Context(), rule); !errors.Is(err, redlock.ErrNoQuorum) {
+			t.Errorf("%s: TryLock: got %v, want ErrNoQuorum", rule, err)
+		}
+		if err := c.Nodes(t.Context())[0].Err; err == nil {
+			t.Errorf("%s: Nodes: got %v, want the denial", rule, err)
+		}
+	}
+	f.do([]int{0}, "ACL", "SETUSER", "locks", "+@all")
+	waitUntil(t, "the node votes", func() bool { return c.Nodes(t.Context())[0].Err == nil })
+}
