@@ -58,12 +58,18 @@ func (j *jobRerun) rerun(ctx context.Context, t Tick) {
 		j.report(Result{t, NotStarted, errStopped})
 	case errors.Is(err, operate.ErrUnknownTick):
 		j.report(Result{t, NotStarted, ErrPruned})
-	case errors.Is(err, claim.ErrTickTaken) && !errors.Is(err, claim.ErrTickOverlap) &&
-		!errors.Is(err, ledger.ErrNotOwed) && !errors.Is(err, ledger.ErrOwesEarlier):
+	case isTaken(err):
 		j.report(Result{t, Taken, errTaken})
 	default:
 		j.report(Result{t, NotStarted, err})
 	}
+}
+
+// isTaken reports whether err is ErrTickTaken without a more exact reason.
+func isTaken(err error) bool {
+	byCheckpoint := errors.Is(err, ledger.ErrNotOwed) || errors.Is(err, ledger.ErrOwesEarlier)
+	return errors.Is(err, claim.ErrTickTaken) && !errors.Is(err, claim.ErrTickOverlap) &&
+		!byCheckpoint
 }
 
 // read updates the history, and returns the present status of a tick.
