@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 )
@@ -74,9 +75,7 @@ func (v view) addOwedGroups(x *index) map[*job]int {
 			if sample.OwedError == "" { // only a replica with the job has the database's error
 				sample = j
 			}
-			if j.Owed.Before(total.Oldest) {
-				total.Oldest = j.Owed
-			}
+			total.Oldest = clock.Earlier(total.Oldest, j.Owed)
 		}
 		outlook := "These ticks will still run. "
 		if slices.ContainsFunc(g, (*job).isUnattended) {

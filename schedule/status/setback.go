@@ -3,6 +3,7 @@ package status
 import (
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 )
 
@@ -13,9 +14,7 @@ const setbackHeadline = "The nodes' clocks were set back"
 func (v view) setback(jobs ...*job) *message {
 	var until time.Time
 	for _, j := range jobs {
-		if j.BlockedUntil.After(until) {
-			until = j.BlockedUntil
-		}
+		until = clock.Later(until, j.BlockedUntil)
 	}
 	remedy := "To run them, clear the jobs' records as docs/on-call.md describes under “" +
 		setbackHeadline + "”"

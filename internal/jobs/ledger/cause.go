@@ -46,8 +46,7 @@ func (s CauseSpan) AddTo(owner string) string {
 
 // suffixesOf returns what follows the random part of an owner token.
 func suffixesOf(owner string) string {
-	random := owner[strings.LastIndexByte(owner, '/')+1:]
-	return strings.TrimLeftFunc(random, func(r rune) bool { return r != '.' })
+	return strings.TrimLeftFunc(randomPart(owner), func(r rune) bool { return r != '.' })
 }
 
 // causeOf returns the cause that an owner token stores for a tick. The argument at is the tick's

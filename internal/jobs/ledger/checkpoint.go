@@ -11,7 +11,7 @@ const CheckpointSuffix = ".k"
 
 // HasCheckpoint reports whether an owner token has CheckpointSuffix.
 func HasCheckpoint(owner string) bool {
-	return strings.Contains(owner[strings.LastIndexByte(owner, '/')+1:], CheckpointSuffix)
+	return strings.Contains(randomPart(owner), CheckpointSuffix)
 }
 
 // A Run is a tick that a replica has claimed.

@@ -10,5 +10,8 @@ const ClaimSuffix = ".c"
 // "<identity>/<random part><suffix>". A suffix starts with a dot, and the random part has none. The
 // replica's identity may contain dots, so only the text after the last slash counts.
 func lacksSuffix(owner string) bool {
-	return owner != "" && !strings.Contains(owner[strings.LastIndexByte(owner, '/')+1:], ".")
+	return owner != "" && !strings.Contains(randomPart(owner), ".")
 }
+
+// randomPart returns what follows the identity in an owner token, including the suffixes.
+func randomPart(owner string) string { return owner[strings.LastIndexByte(owner, '/')+1:] }

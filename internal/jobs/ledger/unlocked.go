@@ -47,7 +47,7 @@ func (r Snapshot) UnlockedRuns() (runs []UnlockedRun) {
 }
 
 func isUnlocked(owner string) bool {
-	return strings.Contains(owner[strings.LastIndexByte(owner, '/')+1:], UnlockedSuffix)
+	return strings.Contains(randomPart(owner), UnlockedSuffix)
 }
 
 func (r Snapshot) hasResult(at int64) bool {

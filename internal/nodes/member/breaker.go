@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
 	"github.com/quorumlock/quorumlock/internal/nodes/timing"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
@@ -112,9 +113,7 @@ func (b *breaker) isOpen() bool {
 
 // ignoreBefore keeps what was sent before t from opening the breaker. Called with m.mu held.
 func (b *breaker) ignoreBefore(t time.Time) {
-	if t.After(b.countsFrom) {
-		b.countsFrom = t
-	}
+	b.countsFrom = clock.Later(b.countsFrom, t)
 }
 
 // open opens the breaker because what was sent at sentAt has failed, unless it is open already or

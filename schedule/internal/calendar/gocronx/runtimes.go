@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
 )
 
 // gocron does not tell a locker which scheduled time a run is for. It only offers the list of the
@@ -69,9 +71,7 @@ func Split(times []time.Time, now time.Time) RunTimes {
 		runTimes.All = times[:i+1]
 		switch {
 		case !t.After(now.Add(EarlySlack)):
-			if t.After(runTimes.Due) {
-				runTimes.Due = t
-			}
+			runTimes.Due = clock.Later(runTimes.Due, t)
 		case runTimes.Next.IsZero() || t.Before(runTimes.Next):
 			runTimes.Next = t
 		}

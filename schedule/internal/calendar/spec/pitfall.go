@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
@@ -194,9 +195,7 @@ func repeatPitfall(fields []string, c cronCalendar, now, stop time.Time) string 
 	if !strings.Contains(times, ",") || strings.ContainsAny(times, "*/-") {
 		return ""
 	}
-	if now.Before(c.from) {
-		now = c.from
-	}
+	now = clock.Later(now, c.from)
 	change := now.In(c.zone)
 	for range 4 { // spring, autumn, and the end of a year, which zoneBounds may report twice
 		if _, change = zoneBounds(change); change.IsZero() {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/gocronx"
 )
 
@@ -156,9 +157,7 @@ func (p *PastTimes) fill(s *Spec, list gocronx.Lister, from, now time.Time) {
 		}
 		times.All = times.All[:min(n, len(times.All))]
 	}
-	if p.after.After(from) {
-		from = p.after
-	}
+	from = clock.Later(from, p.after)
 	p.all = nil
 	for _, at := range times.All {
 		if at.After(from) && s.Includes(at) {

@@ -52,8 +52,8 @@ func (f *firstRound) watch(ctx context.Context, e *Elector) {
 		if e.currentTerm() != nil {
 			return
 		}
-		var last *redlock.RoundError
-		if !errors.As(e.access.Waiting(e.lease), &last) {
+		last, ok := errors.AsType[*redlock.RoundError](e.access.Waiting(e.lease))
+		if !ok {
 			continue
 		}
 		if errors.Is(last, redlock.ErrHeld) {

@@ -3,6 +3,8 @@ package wrapper
 import (
 	"sync"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
 )
 
 // A runCause says why gocron has fired a job.
@@ -38,9 +40,7 @@ func (r *runRequests) add(cause runCause, now time.Time) {
 	} else {
 		r.counts[cause]++
 	}
-	if now.After(r.since) {
-		r.since = now
-	}
+	r.since = clock.Later(r.since, now)
 }
 
 // addStart records the request of an immediate job, which has no ticks.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/backend"
@@ -164,8 +165,5 @@ func (j *jobRerun) reportSkipped(run ledger.TickStatus) {
 // pause sleeps between two reads of a wait, or until ctx ends. The pause is a small part of the
 // wait so far, because a rerun that starts late may no longer fit before the next tick.
 func pause(ctx context.Context, began time.Time) {
-	select {
-	case <-time.After(min(max(time.Since(began)/16, minPoll), maxPoll)):
-	case <-ctx.Done():
-	}
+	clock.Sleep(ctx, min(max(time.Since(began)/16, minPoll), maxPoll))
 }

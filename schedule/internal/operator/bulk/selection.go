@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/jobs/jobcommand"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
@@ -104,12 +105,8 @@ func (s Selection) Overlaps(o Selection) bool {
 
 // Union returns s with a period that also covers that of o.
 func (s Selection) Union(o Selection) Selection {
-	if o.From.Before(s.From) {
-		s.From = o.From
-	}
-	if o.To.After(s.To) {
-		s.To = o.To
-	}
+	s.From = clock.Earlier(s.From, o.From)
+	s.To = clock.Later(s.To, o.To)
 	return s
 }
 

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -180,9 +181,5 @@ func (l *localClaims) dropUntil(at time.Time) {
 	if !l.overflow.last.After(at) {
 		l.overflow = span{}
 	}
-	for id := range l.unresolved {
-		if id <= at.UnixMilli() {
-			delete(l.unresolved, id)
-		}
-	}
+	maps.DeleteFunc(l.unresolved, func(id int64, _ bool) bool { return id <= at.UnixMilli() })
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
 )
 
 // A summary logs one kind of failure. It logs the first tick at once, and later ticks as one line
@@ -81,9 +83,7 @@ func (i *incident) count(job string, first, last time.Time, n int) {
 	if first.Before(i.since) { // an earlier tick was retried for longer
 		i.since = first
 	}
-	if last.After(i.until) {
-		i.until = last
-	}
+	i.until = clock.Later(i.until, last)
 	i.lastAdded = time.Now()
 	i.intermittent = i.intermittent || i.recovered
 	i.recovered = false

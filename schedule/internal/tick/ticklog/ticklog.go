@@ -242,6 +242,6 @@ func (l *Log) FlushMissed() {
 // NamesNodes reports whether err says which nodes failed. Under load, some errors say only that
 // there was no time to send the claim.
 func NamesNodes(err error) bool {
-	var round *redlock.RoundError
-	return errors.As(err, &round) && len(round.Errs) > 0
+	round, ok := errors.AsType[*redlock.RoundError](err)
+	return ok && len(round.Errs) > 0
 }
