@@ -200,9 +200,8 @@ func TestCancelThatRacesWithAnAttemptEndsIt(t *testing.T) {
 		a.crash()
 		f.deploy("b", when, time.Hour, WithAttempts(3))
 		f.sleepUntil(3 * time.Minute)
-		f.writeTo(0, jobscript.Control{
-			ControlKey: jobscript.ControlKey{Kind: jobscript.ControlCancel, Job: "job"},
-			Version:    int64(f.record.Runs("")[0].Token), Expires: f.at(time.Hour).UnixMilli()})
+		f.writeTo(0, jobscript.Control{Kind: jobscript.ControlCancel, Job: "job",
+			Version: int64(f.record.Runs("")[0].Token), Expires: f.at(time.Hour).UnixMilli()})
 		time.Sleep(second)
 		if got := op.wantFate(FateFailed, time.Minute); got.Tick.Attempt != 2 {
 			f.Errorf("got %v, want the second attempt canceled", got)

@@ -54,7 +54,7 @@ func TestPauseAndControlAgreeOnTheWinner(t *testing.T) {
 
 func TestCancelCoversTokensUpToItsVersion(t *testing.T) {
 	t.Parallel()
-	cancel := Control{ControlKey: ControlKey{Kind: ControlCancel}, Version: 7}
+	cancel := Control{Kind: ControlCancel, Version: 7}
 	if !cancel.Cancels(7) || cancel.Cancels(8) || (Control{}).Cancels(0) {
 		t.Error("want only a cancel record to cancel, and only tokens up to its version")
 	}
@@ -64,8 +64,8 @@ func TestParseControlsSkipsUnreadableRecords(t *testing.T) {
 	t.Parallel()
 	got, err := ParseControls(textsReply("5", "0", "later 0 j", "1 0 0 0 a\n", "pause x j", "1 0 0 0 a\n",
 		"run 1 j", "-1 0 0 0 a\n", "cancel 0 j", "1 0", "pause 0 a b", "1 0 2 3 c d\ne\nf"))
-	want := Control{ControlKey: ControlKey{Kind: ControlPause, Job: "a b"}, Version: 1, Since: 2,
-		Until: 3, By: "c d", Reason: "e\nf"}
+	want := Control{Kind: ControlPause, Job: "a b", Version: 1, Since: 2, Until: 3, By: "c d",
+		Reason: "e\nf"}
 	if err != nil || got.Stamp != 5 || len(got.Records) != 1 || got.Records[want.ControlKey] != want {
 		t.Errorf("got %+v, %v; want only %+v", got, err, want)
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 func pauseRecord(job string, version, expires int64) jobscript.Control {
-	return jobscript.Control{ControlKey: jobscript.ControlKey{Kind: jobscript.ControlPause, Job: job},
-		Version: version, Expires: expires}
+	return jobscript.Control{Kind: jobscript.ControlPause, Job: job, Version: version,
+		Expires: expires}
 }
 
 func byKey(records ...jobscript.Control) map[jobscript.ControlKey]jobscript.Control {
@@ -83,9 +83,8 @@ func TestForgetUnlistsOnlyAJobWhosePauseHasEnded(t *testing.T) {
 	resumed := pauseRecord("a", int64(tokenAt("08:10")), msAt("23:00"))
 	resumed.Since = msAt("08:00")
 	resumed.Until = msAt("08:10")
-	forget := jobscript.Control{
-		ControlKey: jobscript.ControlKey{Kind: jobscript.ControlForget, Job: "a"},
-		Version:    int64(tokenAt("08:30")), Expires: msAt("23:00")}
+	forget := jobscript.Control{Kind: jobscript.ControlForget, Job: "a",
+		Version: int64(tokenAt("08:30")), Expires: msAt("23:00")}
 	for _, c := range []struct {
 		name    string
 		records []jobscript.Control

@@ -46,5 +46,5 @@
 // The package does no I/O and reads no clock. Package jobstore fetches the records, and
 // package schedule acts on the answers.
 //
-// The package may import script, safetext and quorum/vote.
+// The package may import jobscript, script, safetext and quorum/vote.
 package ledger

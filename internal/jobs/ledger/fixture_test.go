@@ -130,8 +130,8 @@ func committed(due, owner string) storedTick {
 
 // rerunAt returns the record with which a replica reruns the tick.
 func (t storedTick) rerunAt(clock, owner string) storedTick {
-	req := jobscript.Control{ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRerun, At: t.At},
-		Replaces: t.Record.Fencing, Attempt: 2}
+	req := jobscript.Control{Kind: jobscript.ControlRerun, At: t.At, Replaces: t.Record.Fencing,
+		Attempt: 2}
 	return storedTick{At: t.At, Record: jobscript.TickRecord{Fencing: tokenAt(clock),
 		State: jobscript.StateOnce, Owner: RequestOwner(owner, req)}}
 }

@@ -27,9 +27,8 @@ var (
 )
 
 func rerunOf(replaced string) jobscript.Control {
-	return jobscript.Control{
-		ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRerun, At: tickAt},
-		Version:    madeAt * 1000, Expires: deadline, Replaces: tokenOf(replaced), Attempt: 2}
+	return jobscript.Control{Kind: jobscript.ControlRerun, At: tickAt, Version: madeAt * 1000,
+		Expires: deadline, Replaces: tokenOf(replaced), Attempt: 2}
 }
 
 // isAbandoned reports whether the replica under test made a claim and did not start it.
@@ -83,7 +82,7 @@ func (n node) pausedResult(owner string) node {
 func TestRequestOwner(t *testing.T) {
 	t.Parallel()
 	token := vote.NewToken("web.1.m")
-	run := jobscript.Control{ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRun}}
+	run := jobscript.Control{Kind: jobscript.ControlRun}
 	type parsed struct {
 		manual, rerun bool
 		attempt       int

@@ -24,8 +24,8 @@ const (
 // NewQuestion returns the record that asks all replicas whether they have a job. now is the nodes'
 // time.
 func NewQuestion(job string, now time.Time) jobscript.Control {
-	return jobscript.Control{ControlKey: jobscript.ControlKey{Kind: jobscript.ControlAsk, Job: job},
-		Version: now.UnixMicro(), Expires: now.Add(questionTTL).UnixMilli()}
+	return jobscript.Control{Kind: jobscript.ControlAsk, Job: job, Version: now.UnixMicro(),
+		Expires: now.Add(questionTTL).UnixMilli()}
 }
 
 // AnswerKey names the record that says that a replica has a job.

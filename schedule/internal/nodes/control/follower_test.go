@@ -110,8 +110,8 @@ func TestEvictedResumeDoesNotBringThePauseBack(t *testing.T) {
 		f.follower.sync(f.Context())
 		for i := range 50 {
 			time.Sleep(time.Second)
-			resume := jobscript.Control{ControlKey: jobscript.ControlKey{Kind: jobscript.ControlPause,
-				Job: "job" + strings.Repeat("s", 400*i)}, Version: time.Now().UnixMicro(), Since: 1,
+			resume := jobscript.Control{Kind: jobscript.ControlPause,
+				Job: "job" + strings.Repeat("s", 400*i), Version: time.Now().UnixMicro(), Since: 1,
 				Until: 2, Expires: time.Now().Add(jobcommand.ControlTTL).UnixMilli()}
 			if errs, err := f.operator.WriteControls(f.Context(), resume); errs != nil {
 				f.Fatal(errs, err)
@@ -180,8 +180,7 @@ func TestRequestIsOfferedUntilItIsTakenOrExpires(t *testing.T) {
 				offersWithin := func(d time.Duration) int64 { time.Sleep(d); return offers.Swap(0) }
 				time.Sleep(time.Second)
 				now := time.Now()
-				f.write(jobscript.ControlRun, jobscript.Control{
-					ControlKey: jobscript.ControlKey{At: now.UnixMilli()}, Attempt: 1,
+				f.write(jobscript.ControlRun, jobscript.Control{At: now.UnixMilli(), Attempt: 1,
 					Version: now.UnixMicro(), Expires: now.Add(25 * time.Second).UnixMilli()})
 				if n := offersWithin(time.Second); n == 0 || (take && n > 1) {
 					f.Errorf("got %d offers within a second", n)

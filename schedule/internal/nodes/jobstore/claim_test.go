@@ -165,7 +165,7 @@ func TestClaimOfATakenTickDoesNotWaitForASlowNode(t *testing.T) {
 func TestClaimOfARerunWaitsForASlowNode(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		token := ledger.RequestOwner(vote.NewToken("test"),
-			jobscript.Control{ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRerun}})
+			jobscript.Control{Kind: jobscript.ControlRerun})
 		if took := f.timeClaimOfTakenTick(token, timeout/2); took != timeout/2 {
 			t.Errorf("the claim took %v, want %v", took, timeout/2)
 		}

@@ -20,8 +20,8 @@ import (
 const controlHash = "ql:h:ql:control"
 
 func pauseOf(job string, version int64) jobscript.Control {
-	return jobscript.Control{ControlKey: jobscript.ControlKey{Kind: jobscript.ControlPause, Job: job},
-		Version: version, Since: 1000, By: "test"}
+	return jobscript.Control{Kind: jobscript.ControlPause, Job: job, Version: version, Since: 1000,
+		By: "test"}
 }
 
 // write writes control records, which all nodes must accept.

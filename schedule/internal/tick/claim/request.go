@@ -29,9 +29,8 @@ var errRemoved = errors.New("schedule: the job was removed")
 // return the same time; ClaimManual resolves that conflict.
 func NewManualRequest(job string, now time.Time) jobscript.Control {
 	at := (now.UnixMilli() + 1) | 1
-	return jobscript.Control{
-		ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRun, At: at, Job: job},
-		Version:    at * 1000, Attempt: 1}
+	return jobscript.Control{Kind: jobscript.ControlRun, At: at, Job: job, Version: at * 1000,
+		Attempt: 1}
 }
 
 // RequestTick returns the tick that a request asks to run; see UnscheduledTick.

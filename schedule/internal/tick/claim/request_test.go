@@ -10,7 +10,7 @@ import (
 
 func TestRerunTakesThePresentOffsetOnlyForAScheduledTickWithoutARecord(t *testing.T) {
 	t.Parallel()
-	req := jobscript.Control{ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRerun}}
+	req := jobscript.Control{Kind: jobscript.ControlRerun}
 	for _, c := range []struct {
 		owner     string
 		scheduled bool
