@@ -19,6 +19,10 @@ import (
 // handle would otherwise split the nodes between them, and all fail.
 const resumeSpread = 200 * time.Millisecond
 
+// The limits of a pause between two swaps. A node's clock can be slightly slow, and an operator can
+// end a quarantine early.
+const minResumePause, maxResumePause = 10 * time.Millisecond, time.Second
+
 // awaitSwap swaps the handle's owner token, and repeats that while only a quarantine prevents it.
 // Each try extends the keys.
 //
@@ -39,8 +43,8 @@ func (c *Client) awaitSwap(
 		if left == 0 || patience <= 0 {
 			return swap
 		}
-		c.logQuarantineWait(name, left, o.reserved)
-		pause := min(left+rand.N(resumeSpread), patience, o.ttl/3, maxVoteCheckDelay)
+		c.nodeLog.QuarantineWait(name, left, o.reserved)
+		pause := min(left+rand.N(resumeSpread), patience, o.ttl/3, maxResumePause)
 		if !clock.SleepUnless(ctx, pause, c.closing) {
 			swap.Err = cmp.Or(ctx.Err(), member.ErrStopped)
 			return swap
@@ -67,5 +71,5 @@ func (c *Client) untilSwapCounts(swap quorum.Extension) time.Duration {
 		return 0
 	}
 	slices.Sort(waits)
-	return max(waits[missing-1], minVoteCheckDelay)
+	return max(waits[missing-1], minResumePause)
 }

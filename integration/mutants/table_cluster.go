@@ -67,7 +67,7 @@ var clusterMutants = []Mutant{
 		File:    "internal/nodes/guard/run.go",
 		Old:     "\treturn g.checkMigration(ctx, batch)\n",
 		New:     "\treturn nil\n",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestAbandonedMigrationRestartsTheQuarantine$",
 	},
 	{
@@ -76,7 +76,7 @@ var clusterMutants = []Mutant{
 		File:    "internal/nodes/guard/admission.go",
 		Old:     " OnlyAt: server,",
 		New:     "",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestAdmissionStaysWithTheServerThatItQuotes$",
 	},
 	{
@@ -103,7 +103,7 @@ var clusterMutants = []Mutant{
 		File:    "internal/nodes/guard/admission.go",
 		Old:     "mode = dataset.ModeLower",
 		New:     "mode = dataset.ModeNormal",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestRemovedReplicasStopCounting$",
 	},
 	{
@@ -157,7 +157,7 @@ var clusterMutants = []Mutant{
 		File:    "internal/nodes/guard/handshake.go",
 		Old:     "if g.info.isCurrent() {",
 		New:     "if s := g.info.cached(); s.refusal != nil {\nreturn info, s.refusal, nil\n} else if g.info.isCurrent() {",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestMemberThatWasAReplicaVotesAfterItsPromotion$",
 	},
 	{

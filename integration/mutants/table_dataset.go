@@ -215,7 +215,7 @@ var driverMutants = []Mutant{
 		File:    "internal/nodes/guard/admission.go",
 		Old:     "if outcome.Renew {",
 		New:     "if false {",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestAddressPointedBackToOldServerIsQuarantined$",
 	},
 	{
@@ -224,7 +224,7 @@ var driverMutants = []Mutant{
 		File:    "internal/nodes/guard/run.go",
 		Old:     "return g.state.CheckAdmitted(id), nil",
 		New:     "return g.state.CheckAdmitted(id[:0]), nil",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestSuccessorDoesNotVouchForTheOldPrimary$",
 	},
 	{
@@ -233,7 +233,7 @@ var driverMutants = []Mutant{
 		File:    "internal/nodes/guard/heldkeys.go",
 		Old:     "if j.Refusal != nil {",
 		New:     "if false {",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestTwoPrimariesWithAMajorityGiveOneHolder$",
 	},
 	{
@@ -242,7 +242,7 @@ var driverMutants = []Mutant{
 		File:    "internal/nodes/guard/heldkeys.go",
 		Old:     "return g.state.CheckHeldKeys(g.now()), nil",
 		New:     "return nil, nil",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestPrimaryAndReplicaPairs$",
 	},
 }

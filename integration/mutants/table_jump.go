@@ -8,7 +8,7 @@ var jumpMutants = []Mutant{
 		File:    "internal/nodes/guard/clockwatch.go",
 		Old:     "g.clock.addJump(j)",
 		New:     "_ = g",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestAJumpOfAllNodesGivesNoSecondHolder$",
 	},
 	{
@@ -35,7 +35,7 @@ var jumpMutants = []Mutant{
 		File:    "internal/nodes/guard/nodeclock.go",
 		Old:     "c.jumpLeft(j, now) > c.jumpLeft(c.jump, now)",
 		New:     "c.jumpLeft(j, now) > 0",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestASmallJumpDoesNotShortenTheWaitAfterALargeOne$",
 	},
 }

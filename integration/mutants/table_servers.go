@@ -26,7 +26,7 @@ var serverMutants = []Mutant{
 		File:    "internal/nodes/guard/serverinfo.go",
 		Old:     "refusal = dataset.CheckProduct(details)",
 		New:     "refusal = nil",
-		Package: "./redlock",
+		Package: "./redlock/internal/servertest",
 		Run:     "^TestRealAnUnsafeServerIsRefusedUnlessTheGuardIsOff$",
 	},
 	{
@@ -89,7 +89,7 @@ var serverMutants = []Mutant{
 		File:    "internal/protocol/script/admit.lua",
 		Old:     "math.max(node.servers, server.listed)",
 		New:     "node.servers",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestAnEmptyServerNeedsAMajorityOfThoseThatSentinelsList$",
 	},
 	{
@@ -170,7 +170,7 @@ var serverMutants = []Mutant{
 		File:    "internal/protocol/redisinfo/members.go",
 		Old:     "min(listed, alwaysCounted)",
 		New:     "min(listed, 1)",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestDeadMembersOfAClusterCountOnlyUpToThreeServers$",
 	},
 	{
@@ -206,7 +206,7 @@ var serverMutants = []Mutant{
 		File:    "internal/protocol/redisinfo/members.go",
 		Old:     "slices.Contains(flags, \"fail\")",
 		New:     "strings.Contains(fields[memberFlags], \"fail\")",
-		Package: "./redlock",
+		Package: "./redlock/internal/guardtest",
 		Run:     "^TestDeadMembersOfAClusterCountOnlyUpToThreeServers$",
 	},
 	{

@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/schedule/internal/errtext"
 	"github.com/quorumlock/quorumlock/schedule/internal/operator/timeline"
 	"github.com/quorumlock/quorumlock/schedule/status/internal/command"
 )
@@ -97,7 +98,7 @@ func (v view) owedTicks(j *job) string {
 
 func (j *job) owedCount() string {
 	return ledger.Owed{Ticks: j.OwedTicks,
-		AtLeast: j.OwedTicks >= script.MaxCounted || j.History.Owed.AtLeast}.Count()
+		AtLeast: j.OwedTicks >= jobscript.MaxCounted || j.History.Owed.AtLeast}.Count()
 }
 
 func isGivenUp(t ledger.TickStatus) bool { return t.Status == ledger.StatusGivenUp }
@@ -177,7 +178,7 @@ func (p *page) skipError(err error) error {
 // An onlyHostsError shows only the scheme and host of the URLs in an error.
 type onlyHostsError struct{ err error }
 
-func (e onlyHostsError) Error() string { return safetext.OnlyHosts(e.err.Error()) }
+func (e onlyHostsError) Error() string { return errtext.OnlyHosts(e.err.Error()) }
 func (e onlyHostsError) Unwrap() error { return e.err }
 
 // exactlyOnceEffects replaces the effects on a confirmation page for a job with WithExactlyOnce.

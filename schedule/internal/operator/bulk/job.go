@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/backend"
@@ -58,12 +59,18 @@ func (j *jobRerun) rerun(ctx context.Context, t Tick) {
 		j.report(Result{t, NotStarted, errStopped})
 	case errors.Is(err, operate.ErrUnknownTick):
 		j.report(Result{t, NotStarted, ErrPruned})
-	case errors.Is(err, claim.ErrTickTaken) && !errors.Is(err, claim.ErrTickOverlap) &&
-		!errors.Is(err, ledger.ErrNotOwed) && !errors.Is(err, ledger.ErrOwesEarlier):
+	case isTaken(err):
 		j.report(Result{t, Taken, errTaken})
 	default:
 		j.report(Result{t, NotStarted, err})
 	}
+}
+
+// isTaken reports whether err is ErrTickTaken without a more exact reason.
+func isTaken(err error) bool {
+	byCheckpoint := errors.Is(err, ledger.ErrNotOwed) || errors.Is(err, ledger.ErrOwesEarlier)
+	return errors.Is(err, claim.ErrTickTaken) && !errors.Is(err, claim.ErrTickOverlap) &&
+		!byCheckpoint
 }
 
 // read updates the history, and returns the present status of a tick.
@@ -158,8 +165,5 @@ func (j *jobRerun) reportSkipped(run ledger.TickStatus) {
 // pause sleeps between two reads of a wait, or until ctx ends. The pause is a small part of the
 // wait so far, because a rerun that starts late may no longer fit before the next tick.
 func pause(ctx context.Context, began time.Time) {
-	select {
-	case <-time.After(min(max(time.Since(began)/16, minPoll), maxPoll)):
-	case <-ctx.Done():
-	}
+	clock.Sleep(ctx, min(max(time.Since(began)/16, minPoll), maxPoll))
 }

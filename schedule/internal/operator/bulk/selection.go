@@ -5,8 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobcommand"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 )
 
@@ -79,7 +80,7 @@ func pausesEnd(h ledger.JobHistory) time.Time {
 	if h.Pause.Until > 0 {
 		return time.UnixMilli(h.Pause.Until).UTC()
 	}
-	return h.ReadAt.Add(-command.ControlTTL)
+	return h.ReadAt.Add(-jobcommand.ControlTTL)
 }
 
 // firstListed returns the time from which a history lists each tick. It also has a few older ones.
@@ -104,12 +105,8 @@ func (s Selection) Overlaps(o Selection) bool {
 
 // Union returns s with a period that also covers that of o.
 func (s Selection) Union(o Selection) Selection {
-	if o.From.Before(s.From) {
-		s.From = o.From
-	}
-	if o.To.After(s.To) {
-		s.To = o.To
-	}
+	s.From = clock.Earlier(s.From, o.From)
+	s.To = clock.Later(s.To, o.To)
 	return s
 }
 

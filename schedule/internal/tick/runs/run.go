@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/errtext"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/control"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
@@ -77,7 +78,7 @@ func (r *Run) End() {
 // resultText describes the result for the log.
 func (r *Run) resultText() string {
 	if r.Err != nil {
-		return "failed: " + safetext.ShortError(r.Err).Error()
+		return "failed: " + errtext.Short(r.Err).Error()
 	}
 	if r.unknown {
 		return "ended"
@@ -101,12 +102,12 @@ func (r *Run) Store() {
 
 func (r *Run) outcome() string {
 	if r.Err != nil {
-		return script.OutcomeFail
+		return jobscript.OutcomeFail
 	}
 	if r.unknown {
-		return script.OutcomeEnd
+		return jobscript.OutcomeEnd
 	}
-	return script.OutcomeOK
+	return jobscript.OutcomeOK
 }
 
 // Close releases the run lock, reports the end, and waits for the nodes to confirm the result.
@@ -146,7 +147,7 @@ func (r *Run) logEnd() {
 		if r.FailureAttrs != nil {
 			attrs = append(attrs, r.FailureAttrs(r.Tick.At, r.Tick.Attempt)...)
 		}
-		attrs = append(attrs, "error", safetext.ShortError(r.Err))
+		attrs = append(attrs, "error", errtext.Short(r.Err))
 		if r.stack != nil {
 			attrs = append(attrs, "stack", string(r.stack))
 		}

@@ -7,9 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/errtext"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
 
@@ -136,12 +137,12 @@ func (l *Log) ManualFailed(job string, at time.Time, err error) {
 }
 
 // Request logs the result of a claim for the request of an operator.
-func (l *Log) Request(req script.Control, err error) {
+func (l *Log) Request(req jobscript.Control, err error) {
 	attrs := []any{"job", safetext.Text(req.Job), "at", time.UnixMilli(req.At).UTC(),
 		"kind", string(req.Kind), "by", safetext.Text(req.By)}
 	if err != nil {
 		l.logger.Debug("schedule: request not served by this replica",
-			append(attrs, "reason", safetext.ShortError(err))...)
+			append(attrs, "reason", errtext.Short(err))...)
 		return
 	}
 	l.logger.Info("schedule: starting a run that an operator requested", attrs...)
@@ -241,6 +242,6 @@ func (l *Log) FlushMissed() {
 // NamesNodes reports whether err says which nodes failed. Under load, some errors say only that
 // there was no time to send the claim.
 func NamesNodes(err error) bool {
-	var round *redlock.RoundError
-	return errors.As(err, &round) && len(round.Errs) > 0
+	round, ok := errors.AsType[*redlock.RoundError](err)
+	return ok && len(round.Errs) > 0
 }
