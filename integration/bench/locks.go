@@ -53,7 +53,8 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 			" process, and each has its own names. Each library runs for %v in each of %d rounds,"+
 			" in random order; a single caller does so in turns of %v. \"own client\" passes"+
 			" go-redis clients with default options in Config.Redis, instead of Config.Addrs."+
-			" The bare scripts are quorumlock's, sent to a majority without a library. With"+
+			" \"same commands\" sends quorumlock's commands to all nodes without a library."+
+			" \"bare scripts\" asks only a majority, without the restart guard. With"+
 			" \"fsync\", the node has appendfsync always. An occasional lock has a new name, and"+
 			" follows %v of idleness.", r.duration, r.rounds, loneTurn, occasional),
 	}
@@ -98,13 +99,13 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 	return t, nil
 }
 
-// open returns the libraries and the baseline. The caller closes them, even after an error.
+// open returns the libraries and the baselines. The caller closes them, even after an error.
 func (c lockCase) open(ctx context.Context, libs []peers.Library) (all []contestant, err error) {
 	libs = slices.Insert(slices.Clone(libs), 1, peers.OwnClient())
 	if len(c.nodes) == 1 {
 		libs = append(libs, peers.Redislock())
 	}
-	for _, lib := range libs {
+	for _, lib := range append(libs, bare.SameCommands(), bare.Scripts()) {
 		client, err := lib.Open(ctx, c.nodes.Addrs(), nil)
 		if err != nil {
 			return all, err
@@ -116,19 +117,7 @@ func (c lockCase) open(ctx context.Context, libs []peers.Library) (all []contest
 			return all, err
 		}
 	}
-	if c.pause > 0 {
-		return all, nil
-	}
-	scripts, err := bare.Open(ctx, c.nodes[:len(c.nodes)/2+1].Addrs())
-	if err != nil {
-		return all, err
-	}
-	return append(all, contestant{name: "bare scripts", close: scripts.Close,
-		run: func(ctx context.Context, d time.Duration) tally {
-			start := time.Now()
-			pairs, err := scripts.Run(ctx, c.callers, d)
-			return tally{operations: pairs, busy: time.Since(start), err: err}
-		}}), nil
+	return all, nil
 }
 
 // lockAfterPause times one occasional lock.

@@ -26,7 +26,6 @@ type contestant struct {
 type tally struct {
 	operations, failed int64
 	busy               time.Duration // the time that the operations took together
-	err                error         // a fault that makes the measurement worthless
 }
 
 // A sample is the cost of one operation, in one turn.
@@ -99,7 +98,7 @@ func (c *contestant) takeTurn(
 	sleep.For(ctx, settleTime)
 	runtime.ReadMemStats(&after)
 	commands, err := readCommandStats(ctx, nodes)
-	if err := errors.Join(err, done.err); err != nil {
+	if err != nil {
 		return sample{}, err
 	}
 	if done.operations == 0 {
