@@ -29,7 +29,7 @@ var suites = map[string]func(context.Context, *run) (report.Table, error){
 	"locks": locks, "handoff": handoffs, "election": elections,
 	"idle": idle, "elector": electors, "burst": bursts, "hot": hotName, "growth": growth,
 	"gocron": func(ctx context.Context, r *run) (report.Table, error) {
-		return schedulers.MeasurePrograms(ctx, r.progress)
+		return schedulers.MeasurePrograms(ctx, r.only, r.progress)
 	},
 	"schedulers": func(ctx context.Context, r *run) (report.Table, error) {
 		result, err := schedulers.Measure(ctx, r.progress)
@@ -71,7 +71,7 @@ func main() {
 	flag.DurationVar(&r.duration, "for", 0, "locks, handoff: one turn (default 700ms); idle: 15m;"+
 		" hot: one turn (default 11s)")
 	flag.StringVar(&r.only, "case", "", "locks, handoff, hot, burst, growth: only cases whose"+
-		" names contain this")
+		" names contain this; gocron: only such jobs")
 	flag.IntVar(&r.replicas, "replicas", 0, "idle: replicas (default 3)")
 	flag.IntVar(&r.jobs, "jobs", 0, "burst: jobs (default 1000); idle: 10; growth: the smaller size")
 	flag.StringVar(&r.policy, "policy", "", "locks, handoff, hot, election, burst, idle, elector: the"+

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -28,6 +29,11 @@ const (
 	faultRounds  = 3 // each has a period with the fault, and one without
 	faultPeriods = 2 * faultRounds
 	latePeriods  = 4 // for late runs and reports, which can take two minutes
+
+	// The short job, such as one that only enqueues, can end before another replica has asked for its
+	// lock. It has no fault, and several services for each column.
+	shortRunTime  = time.Millisecond
+	shortServices = 4
 )
 
 // The program's libraries and variants, as benchreplica names them.
@@ -39,6 +45,7 @@ const (
 
 	crontab  = "crontab"
 	interval = "interval"
+	shortJob = "crontab, 1 ms"
 )
 
 const (
@@ -64,14 +71,24 @@ func programsWith(variant string) []scheduler {
 	}
 }
 
-func newProgramServices(program string) (all []*service) {
+// newProgramServices returns the services of the jobs whose names contain only.
+func newProgramServices(program, only string) (all []*service) {
+	add := func(variant string, f fault, runTime time.Duration) {
+		if !strings.Contains(variant, only) {
+			return
+		}
+		for _, s := range programsWith(variant) {
+			all = append(all, &service{scheduler: s, fault: f, program: program, runTime: runTime,
+				group: replicaproc.Group[event]{Decode: decode}})
+		}
+	}
 	for _, f := range programFaults {
 		for _, variant := range programVariants {
-			for _, s := range programsWith(variant) {
-				all = append(all, &service{scheduler: s, fault: f, program: program,
-					runTime: programRunTime, group: replicaproc.Group[event]{Decode: decode}})
-			}
+			add(variant, f, programRunTime)
 		}
+	}
+	for range shortServices {
+		add(shortJob, noFault, shortRunTime)
 	}
 	return all
 }
@@ -79,8 +96,11 @@ func newProgramServices(program string) (all []*service) {
 func periodStart(period int64) time.Time { return time.Unix(0, period*int64(programPeriod)) }
 
 // MeasurePrograms is like Measure for the gocron program. It takes about 7 min. It returns an error
-// if a service has failed, because the sums then lack its periods.
-func MeasurePrograms(ctx context.Context, progress func(string, ...any)) (t report.Table, err error) {
+// if a service has failed, because the sums then lack its periods. It measures only the jobs whose
+// names contain only.
+func MeasurePrograms(
+	ctx context.Context, only string, progress func(string, ...any),
+) (t report.Table, err error) {
 	dir, err := os.MkdirTemp("", "benchreplica-")
 	if err != nil {
 		return t, err
@@ -91,7 +111,7 @@ func MeasurePrograms(ctx context.Context, progress func(string, ...any)) (t repo
 	if err != nil {
 		return t, err
 	}
-	services := newProgramServices(program)
+	services := newProgramServices(program, only)
 	for _, s := range services {
 		s.err = s.startServers(ctx)
 	}
@@ -126,6 +146,9 @@ func (s *service) addSpacedReplicas(ctx context.Context, from time.Time) (err er
 
 // injectRounds causes the service's fault in every second period.
 func (s *service) injectRounds(ctx context.Context, from int64) (err error) {
+	if s.fault == noFault {
+		return nil
+	}
 	for period := from; period < from+faultPeriods && err == nil; period += 2 {
 		sleep.Until(ctx, periodStart(period).Add(-time.Second))
 		err = s.inject(ctx, period)

@@ -2,36 +2,58 @@ package schedulers
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
 )
 
-// addProgramRows adds a row for each fault and schedule, and then the sums of each column.
+// addProgramRows adds a row for each fault and schedule, and then the sums of each column. The
+// short job comes last, and is not part of the sums.
 func addProgramRows(t *report.Table, services []*service, quietFrom, faultFrom int64) {
 	sums := map[string]Tally{} // by the column's name
-	addRows := func(f fault, from int64, periods int) {
+	for _, variant := range programVariants {
+		addProgramRow(t, services, programRow{noFault, variant, quietFrom, quietPeriods}, sums)
+	}
+	for _, f := range programFaults {
 		for _, variant := range programVariants {
-			var cells []string
-			var counted int
-			for _, p := range programsWith(variant) {
-				n, ok := countProgram(services, p, f, from, periods)
-				if !ok {
-					cells = append(cells, "failed")
-					continue
-				}
-				cells = append(cells, programCell(n))
-				counted = n.Ticks
-				n.add(sums[p.name])
-				sums[p.name] = n
-			}
-			t.Add(append([]string{string(f), variant, fmt.Sprint(counted)}, cells...)...)
+			addProgramRow(t, services, programRow{f, variant, faultFrom, faultPeriods}, sums)
 		}
 	}
-	addRows(noFault, quietFrom, quietPeriods)
-	for _, f := range programFaults {
-		addRows(f, faultFrom, faultPeriods)
+	if len(sums) > 0 {
+		addProgramSums(t, sums)
 	}
-	addProgramSums(t, sums)
+	short := programRow{noFault, shortJob, quietFrom, quietPeriods + faultPeriods}
+	addProgramRow(t, services, short, map[string]Tally{})
+}
+
+// A programRow selects the services and the periods that one row counts.
+type programRow struct {
+	fault   fault
+	variant string
+	from    int64
+	periods int
+}
+
+// addProgramRow adds the row if its job was measured, and adds each cell to sums.
+func addProgramRow(t *report.Table, services []*service, row programRow, sums map[string]Tally) {
+	isOfJob := func(s *service) bool { return s.scheduler.variant == row.variant }
+	if !slices.ContainsFunc(services, isOfJob) {
+		return
+	}
+	var cells []string
+	var counted int
+	for _, p := range programsWith(row.variant) {
+		n, ok := countProgram(services, p, row.fault, row.from, row.periods)
+		if !ok {
+			cells = append(cells, "failed")
+			continue
+		}
+		cells = append(cells, programCell(n))
+		counted = n.Ticks
+		n.add(sums[p.name])
+		sums[p.name] = n
+	}
+	t.Add(append([]string{string(row.fault), row.variant, fmt.Sprint(counted)}, cells...)...)
 }
 
 // countProgram tallies the program's service with the fault, or all its services for noFault. It
@@ -54,8 +76,7 @@ func countProgram(
 func programCell(n Tally) string { return fmt.Sprintf("%d / %d", n.Repeats, n.Lost) }
 
 func addProgramSums(t *report.Table, sums map[string]Tally) {
-	periods := len(programFaults) * len(programVariants) * (quietPeriods + faultPeriods)
-	all := []string{"all", "both", fmt.Sprint(periods)}
+	all := []string{"all", "both", fmt.Sprint(sums[programsWith("")[0].name].Ticks)}
 	skips := []string{"unfinished: skipped", "", ""}
 	silent := []string{"unfinished: unreported", "", ""}
 	for _, p := range programsWith("") {
@@ -95,7 +116,8 @@ func programTable(redisLockVersion string) report.Table {
 				" is replaced at once. One Redis server shuts down 1 s before a period, and returns"+
 				" with its data after %v. A wipe is FLUSHALL on one server during a run.",
 				faultRounds, deployPause, outage, downtime)},
-			{Name: "job", Text: true, Help: "a `CronJob`, or a `DurationJob` without a start time."},
+			{Name: "job", Text: true, Help: "a `CronJob`, or a `DurationJob` without a start time." +
+				" The task of the last row takes 1 ms."},
 			{Name: "periods"},
 		},
 	}

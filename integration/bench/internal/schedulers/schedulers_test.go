@@ -86,7 +86,7 @@ func TestNoServiceIsDueWhileAnotherStartsOrEndsARun(t *testing.T) {
 
 func TestTheLastRowsOfTheProgramAddUpEachColumn(t *testing.T) {
 	t.Parallel()
-	services := newProgramServices("")
+	services := newProgramServices("", "")
 	for _, s := range services { // the first quiet period starts twice, and the next is reported
 		s.stored = []event{{kind: started, tick: 10}, {kind: started, tick: 10},
 			{kind: ended, tick: 10}, {kind: reported, tick: 11}}
@@ -97,12 +97,13 @@ func TestTheLastRowsOfTheProgramAddUpEachColumn(t *testing.T) {
 	table := programTable("")
 	addProgramRows(&table, services, 10, 10+quietPeriods)
 	var got []string
-	for _, row := range table.Rows[len(table.Rows)-3:] {
+	for _, row := range table.Rows[len(table.Rows)-4:] {
 		got = append(got, strings.Join(row, "|"))
 	}
 	want := []string{"all|both|80|10 / 70|10 / 70|10 / 70|10 / 60|10 / 60",
 		"unfinished: skipped||||0|0|10|",
-		"unfinished: unreported|||no reports|60|60|40|no reports"}
+		"unfinished: unreported|||no reports|60|60|40|no reports",
+		"none|crontab, 1 ms|32|4 / 28|4 / 28|4 / 28|4 / 24|4 / 24"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
