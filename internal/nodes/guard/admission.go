@@ -162,8 +162,7 @@ func (l *link) sendAdmission(
 		// OnlyAt, B would store A's ID in ql:node, and every client would wait for a quarantine.
 		batch := &redisnode.Batch{WantReplication: true, OnlyAt: server,
 			Calls: []redisnode.Call{{Command: l.commands.Admit(a)}}}
-		_, err := l.exec(ctx, batch)
-		return batch, err
+		return batch, l.Exec(ctx, batch)
 	}
 	batch, err := send()
 	if err != nil {

@@ -153,8 +153,8 @@ func newClients(t *testing.T, settings guard.Settings, servers ...*fakenode.Node
 		clients = append(clients, c)
 		nodes = append(nodes, c.route)
 	}
-	settings.MaxTTL, settings.Limits, settings.Clock = maxTTL, timing.Fixed(time.Second),
-		clock.System{}
+	settings.MaxTTL, settings.Limits = maxTTL, timing.Fixed(time.Second)
+	settings.Clock = cmp.Or[clock.Clock](settings.Clock, clock.System{})
 	settings.Warn = func(i int, text string) { clients[i].log = append(clients[i].log, text) }
 	group := guard.NewGroup(nodes, settings, commands, t.Context().Done(), func(int) {})
 	for i, c := range clients {

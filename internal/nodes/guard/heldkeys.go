@@ -5,21 +5,18 @@ import (
 	"context"
 	"slices"
 
-	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // checkHeldKeys voids the replies that rely on a held key, such as renewals, if the key does not
 // prove that the lock is held. A key on the server of another node never does. For the other rules,
-// see dataset.State.CheckHeldKeys. The argument now is when the last request has returned.
-func (g *Guard) checkHeldKeys(
-	ctx context.Context, now clock.Reading, batch *redisnode.Batch,
-) error {
+// see dataset.State.CheckHeldKeys.
+func (g *Guard) checkHeldKeys(ctx context.Context, batch *redisnode.Batch) error {
 	if !slices.ContainsFunc(batch.Calls, reliesOnHeldKey) {
 		return nil
 	}
-	refusal, err := g.heldKeyRefusal(ctx, now, batch)
+	refusal, err := g.heldKeyRefusal(ctx, batch)
 	if refusal = cmp.Or(refusal, err); refusal == nil {
 		return nil
 	}
@@ -39,12 +36,10 @@ func voidHeldKeys(batch *redisnode.Batch, refusal error) {
 // heldKeyRefusal applies the rules of checkHeldKeys to the server that answered the batch. If a key
 // on that server does not prove that its lock is held, refusal is the reason. err is set if the
 // check itself has failed.
-func (g *Guard) heldKeyRefusal(
-	ctx context.Context, now clock.Reading, batch *redisnode.Batch,
-) (refusal, err error) {
+func (g *Guard) heldKeyRefusal(ctx context.Context, batch *redisnode.Batch) (refusal, err error) {
 	seen := seenIn(batch)
 	g.mu.Lock()
-	j := g.state.ObserveHeldKeys(now, seen)
+	j := g.state.ObserveHeldKeys(g.now(), seen)
 	g.disconnect(j.Disconnect)
 	g.mu.Unlock()
 	if j.Refusal != nil {

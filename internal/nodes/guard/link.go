@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -17,10 +16,10 @@ type link struct {
 	errorReply atomic.Bool // see SawErrorReply
 }
 
-// exec sends a batch to the node once, samples the node's clock from the replies, and returns when
-// they arrived. It checks no votes. It turns a panic into an error, because the application's Redis
-// client can have hooks that panic.
-func (l *link) exec(ctx context.Context, batch *redisnode.Batch) (now clock.Reading, err error) {
+// Exec sends a batch to the node once, and samples the node's clock from the replies. It checks no
+// votes. It turns a panic into an error, because the application's Redis client can have hooks that
+// panic.
+func (l *link) Exec(ctx context.Context, batch *redisnode.Batch) (err error) {
 	defer redisnode.RecoverAsError(&err)
 	for i := range batch.Calls {
 		batch.Calls[i].Reply = ""
@@ -29,8 +28,7 @@ func (l *link) exec(ctx context.Context, batch *redisnode.Batch) (now clock.Read
 	}
 	batch.Sent = l.now()
 	if err = redisnode.AsTimeout(l.node.Exec(ctx, batch)); err == nil {
-		now = l.now()
-		stepped := l.clock.sample(batch, batch.Sent, now, redisnode.IsTestServer(l.node))
+		stepped := l.clock.sample(batch, batch.Sent, l.now(), redisnode.IsTestServer(l.node))
 		// Never clear batch.Stepped here. Suppose that a reply shows a clock step, and that the
 		// batch is sent again because a connection breaks. Meanwhile the clock watch attributes the
 		// step to the local clocks and clears it, so the second reply shows no step. If the flag
@@ -42,7 +40,7 @@ func (l *link) exec(ctx context.Context, batch *redisnode.Batch) (now clock.Read
 			}
 		}
 	}
-	return now, err
+	return err
 }
 
 // SawErrorReply reports whether any call has failed on the node since the previous SawErrorReply.

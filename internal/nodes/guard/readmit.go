@@ -93,7 +93,7 @@ func (g *Guard) retryCalls(
 			batch.Calls[i] = subset.Calls[k]
 		}
 	}
-	// Either reply may be the only one that shows a clock step; see link.exec.
+	// Either reply may be the only one that shows a clock step; see link.Exec.
 	batch.Stepped = batch.Stepped || subset.Stepped
 	return err
 }

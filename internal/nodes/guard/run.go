@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
@@ -112,24 +111,22 @@ func (g *Guard) execGuarded(ctx context.Context, batch *redisnode.Batch, id stri
 		return g.execSkippingVotes(ctx, batch, refusal)
 	}
 	g.requestInfo(batch, id)
-	now, err := g.execWithSpares(ctx, batch)
-	if err != nil {
+	if err := g.Exec(ctx, batch); err != nil {
 		return err
 	}
 	g.checkKeyHook(batch)
-	j := g.judgeVotes(now, batch, id)
+	j := g.judgeVotes(batch, id)
 	refusal = j.Refusal
 	// An admission is also needed if an operator has ended the quarantine; see votedEarly.
 	if j.Admit || (refusal == nil && g.votedEarly(batch)) {
 		if refusal, err = g.admitFor(ctx, batch); err != nil {
 			return err
 		}
-		now = g.now()
 	}
 	if refusal != nil {
 		voidVotes(batch, refusal)
 	}
-	return g.checkHeldKeys(ctx, now, batch)
+	return g.checkHeldKeys(ctx, batch)
 }
 
 // admitFor runs an admission that decides whether the replies of a batch count.
@@ -154,11 +151,11 @@ func (g *Guard) requestInfo(batch *redisnode.Batch, id string) {
 }
 
 // judgeVotes passes the INFO of a batch that expected the dataset with this ID to the state.
-func (g *Guard) judgeVotes(now clock.Reading, batch *redisnode.Batch, id string) dataset.Judgment {
+func (g *Guard) judgeVotes(batch *redisnode.Batch, id string) dataset.Judgment {
 	seen := seenIn(batch)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	j := g.state.ObserveVotes(now, seen, id)
+	j := g.state.ObserveVotes(g.now(), seen, id)
 	if j.Refusal != nil {
 		g.info.invalidate()
 	}
@@ -229,9 +226,8 @@ func (g *Guard) execUnguarded(ctx context.Context, batch *redisnode.Batch) error
 	if check {
 		g.requestInfo(batch, id)
 	}
-	now, err := g.execWithSpares(ctx, batch)
-	if err != nil || !check {
+	if err := g.Exec(ctx, batch); err != nil || !check {
 		return err
 	}
-	return g.checkHeldKeys(ctx, now, batch)
+	return g.checkHeldKeys(ctx, batch)
 }

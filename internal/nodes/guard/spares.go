@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
@@ -41,19 +40,13 @@ func (s *serverInfo) evictions() evictionWatch {
 	return s.eviction
 }
 
-// Exec sends a batch to the node once. It checks no votes.
+// Exec is like link.Exec, and lets the scripts use spares if the server may evict keys.
 func (g *Guard) Exec(ctx context.Context, batch *redisnode.Batch) error {
-	_, err := g.execWithSpares(ctx, batch)
-	return err
-}
-
-// execWithSpares is like link.exec, and lets the scripts use spares if the server may evict keys.
-func (g *Guard) execWithSpares(ctx context.Context, batch *redisnode.Batch) (clock.Reading, error) {
 	batch.Spares = nil
 	if g.info.evictions().needsSpares() {
 		batch.Spares = g.commands.NodeKey()
 	}
-	return g.exec(ctx, batch)
+	return g.link.Exec(ctx, batch)
 }
 
 // SweepSpares deletes the node's expired spares, if that is due; see sweep.lua. It blocks for at
