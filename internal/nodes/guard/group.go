@@ -41,7 +41,7 @@ func NewGroup(
 	nodes []redisnode.Node, settings Settings, commands *command.Builder, stopped <-chan struct{},
 	sampleClock func(node int),
 ) *Group {
-	g := &Group{servers: serverOwners{nodes: nodes, sameAddr: settings.SameAddr},
+	g := &Group{servers: serverOwners{nodes: nodes},
 		env: &env{settings: settings, limits: settings.Limits, commands: commands,
 			nodeKey: commands.Keys.Node(), stopped: stopped}}
 	g.config = dataset.Config{Guard: settings.Guard, TrustReplicas: settings.TrustReplicas,

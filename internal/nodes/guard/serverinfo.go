@@ -12,6 +12,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -212,8 +213,7 @@ func (s *serverInfo) describe(ctx context.Context) (details redisinfo.ServerInfo
 // serverOwners ensures that each Redis server has only one vote. If several addresses lead to one
 // server, the node that was checked first owns the server until that node fails.
 type serverOwners struct {
-	sameAddr func(a, b string) bool // may be nil
-	nodes    []redisnode.Node
+	nodes []redisnode.Node
 
 	mu     sync.Mutex     // guards owners
 	owners map[string]int // from a server's run ID to the index of its node
@@ -276,8 +276,7 @@ func (s *serverOwners) release(node int) {
 // nodeAt returns the name of the node with this address, or "".
 func (s *serverOwners) nodeAt(addr string) string {
 	for _, node := range s.nodes {
-		isSame := node.Name() == addr || (s.sameAddr != nil && s.sameAddr(node.Name(), addr))
-		if addr != "" && isSame {
+		if addr != "" && redisaddr.Same(node.Name(), addr) {
 			return node.Name()
 		}
 	}

@@ -35,9 +35,6 @@ type Settings struct {
 	// nodes must not be joining.
 	Joining vote.Set
 
-	// SameAddr reports whether two addresses name the same server. If it is nil, only equal texts do.
-	SameAddr func(a, b string) bool
-
 	// OnLocalClockStep is called when this machine's clocks were paused for d, as when the machine
 	// is suspended.
 	OnLocalClockStep func(d time.Duration)

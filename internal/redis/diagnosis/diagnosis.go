@@ -7,6 +7,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
@@ -45,7 +47,7 @@ var (
 		{fault.TooFewReplicas, nil},
 		{fault.OtherList, nil},
 		{fault.Unused, nil},
-		{fault.Closed, func(err error) bool { return errors.Is(err, redisnode.ErrClosedClient) }},
+		{fault.Closed, func(err error) bool { return errors.Is(err, redis.ErrClosed) }},
 	}
 	connectionFailures = []sign{
 		{fault.OutOfFiles, isOutOfFiles},

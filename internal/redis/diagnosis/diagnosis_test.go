@@ -17,7 +17,6 @@ import (
 	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
-	_ "github.com/quorumlock/quorumlock/internal/redis/goredis" // sets ErrClosedClient
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 

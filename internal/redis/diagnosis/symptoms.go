@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
@@ -60,7 +62,7 @@ func sentinelErrors(err error) []error {
 }
 
 // IsUnknownGroup reports whether the error of a sentinel says that it lacks the master_name.
-func IsUnknownGroup(err error) bool { return redisnode.ReplyText(err) == "redis: nil" }
+func IsUnknownGroup(err error) bool { return redisnode.ReplyText(err) == redis.Nil.Error() }
 
 // ClosedByPeer reports whether err means that the other side closed the connection.
 func ClosedByPeer(err error) bool {

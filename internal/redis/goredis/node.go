@@ -17,8 +17,6 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
-func init() { redisnode.ErrClosedClient = redis.ErrClosed }
-
 // A RedisNode is a Node that uses a go-redis client, created either by Dial or by the user. A
 // user's client may retry commands and ignore deadlines; the engine's own limits still apply. Only
 // nodes from Dial limit the size of a reply. With a user's client, go-redis allocates any length

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
@@ -17,10 +19,6 @@ var (
 	ErrListDenied        = errors.New("the sentinels deny SENTINEL MASTER")
 )
 
-// ErrClosedClient is the error of a closed go-redis client. Package goredis sets it at the start of
-// the program, so that the packages above this one can recognize it without importing go-redis.
-var ErrClosedClient = errors.New("no client can be closed without package goredis")
-
 // These mark an error to which Node.Explain has added its advice, or the address that a cluster
 // has announced, so that it adds neither twice.
 var (
@@ -28,21 +26,15 @@ var (
 	ErrAnnounced = errors.New("failed at an announced address")
 )
 
-// An errorReply is what go-redis calls redis.Error.
-type errorReply interface {
-	error
-	RedisError()
-}
-
 // IsErrorReply reports whether err is an error reply from the node. If so, the connection works.
 func IsErrorReply(err error) bool {
-	_, ok := errors.AsType[errorReply](err)
+	_, ok := errors.AsType[redis.Error](err)
 	return ok
 }
 
 // ReplyText returns the error reply in err without the context that was added to it, or "".
 func ReplyText(err error) string {
-	if reply, ok := errors.AsType[errorReply](err); ok {
+	if reply, ok := errors.AsType[redis.Error](err); ok {
 		return reply.Error()
 	}
 	if hidden, ok := errors.AsType[OpaqueError](err); ok {
@@ -169,7 +161,7 @@ type OpaqueError struct{ Cause error }
 func (e OpaqueError) Error() string { return e.Cause.Error() }
 
 func (e OpaqueError) Is(target error) bool {
-	shown := []error{ErrClosedClient, ErrAnnounced, ErrAdvised, fault.SentinelLogin,
+	shown := []error{redis.ErrClosed, ErrAnnounced, ErrAdvised, fault.SentinelLogin,
 		fault.PrimaryLogin}
 	return slices.Contains(shown, target) && errors.Is(e.Cause, target)
 }
