@@ -103,6 +103,31 @@ func TestTokensIncreaseForLegacyClientsWithSlowClocks(t *testing.T) {
 	}
 }
 
+// The counter of a name expires within four hours. A client whose clock is twelve hours behind then
+// proposes a smaller token than the last one, and only the floor raises it.
+func TestTheFloorIsAboveTheTokensOfAnExpiredCounter(t *testing.T) {
+	t.Parallel()
+	fixture.InBubble(t, 3, func(f *fixture.Fake) {
+		f.AdmitAll()
+		for _, n := range f.Nodes {
+			n.Refuse("ERR not now", "forget") // that script would raise the floor itself
+		}
+		tokenAt := func(skew time.Duration) uint64 {
+			p := f.Process(redlock.Config{})
+			p.Machine.Step(skew)
+			l, err := p.TryLock(f.Context(), "order")
+			f.WantErr(err)
+			f.WantErr(p.Close())
+			return l.Token()
+		}
+		first := tokenAt(0)
+		time.Sleep(4 * time.Hour)
+		if second := tokenAt(-12 * time.Hour); second <= first {
+			f.Errorf("got the token %d after %d, want a larger one", second, first)
+		}
+	})
+}
+
 // Clients of two releases, with wrong clocks, use each name a few times. The nodes restart, and
 // their clocks differ. The clients delete most counters, so for every second name the nodes refuse
 // that, and the counter expires.
