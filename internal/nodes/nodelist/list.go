@@ -11,6 +11,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
+	"github.com/quorumlock/quorumlock/internal/redis/redisaddr"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -318,7 +319,7 @@ func sameOff(a, b []string) bool {
 	compared := func(addrs []string) []string {
 		addrs = slices.Clone(addrs)
 		for i, addr := range addrs {
-			isHiddenGroup := hideGroups && redisnode.IsGroupName(addr)
+			isHiddenGroup := hideGroups && redisaddr.NamesGroup(addr)
 			if isHiddenGroup || noAddr.MatchString(addr) {
 				addrs[i] = redisnode.SentinelAddr
 			}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
@@ -22,13 +21,16 @@ import (
 const groupForm = "for Sentinel, write redis://:sentinel-password@s1:26379/0?master_name=mymaster" +
 	"&addr=s2:26379&password=server-password"
 
+// groupURL matches the start of a group's address, which need not be valid.
+var groupURL = regexp.MustCompile(`^(?i:rediss?)://.*\?(.*&)?master_name(=|&|$)`)
+
 // hostInQuery matches a query that began inside the sentinels' credentials.
 var hostInQuery = regexp.MustCompile(`@[^?]*\?`)
 
 // NamesGroup reports whether an address, valid or not, is meant to name a Sentinel group.
 func NamesGroup(addr string) bool {
 	return len(addr) <= maxAddr && strings.Contains(addr, "master_name") &&
-		redisnode.IsGroupName(normalize(addr))
+		groupURL.MatchString(normalize(addr))
 }
 
 // HasCredentials reports whether a valid address has a user or a password.

@@ -1,18 +1,12 @@
 package redisnode
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 )
 
 // SentinelAddr is the address that go-redis gives a Sentinel client.
 const SentinelAddr = "FailoverClient"
-
-var groupURL = regexp.MustCompile(`^(?i:rediss?)://.*\?(.*&)?master_name(=|&|$)`)
-
-// IsGroupName reports whether a display name is that of a Sentinel group.
-func IsGroupName(name string) bool { return groupURL.MatchString(name) }
 
 // ShortName returns a display name with only the options that say which node it is: the database,
 // and the name of a group.
