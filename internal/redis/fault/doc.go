@@ -5,5 +5,6 @@
 //
 // No remedy destroys data, and none is guessed: for an unknown error, the reader is sent to the
 // node's own words. If a symptom has several causes, the remedy names the likely ones, each with
-// its condition. TestRealEachRemedyWorks in package redlock follows the remedies on real servers.
+// its condition. TestRealEachRemedyWorks in package servertest follows the remedies on real
+// servers.
 package fault

@@ -1,8 +1,6 @@
 package fault
 
-import (
-	"fmt"
-)
+import "fmt"
 
 // An UnsafeError refuses a server that works, but on which a lock could have two holders. Package
 // diagnosis takes its two texts, so errors, the log, the command and the page all show them.
