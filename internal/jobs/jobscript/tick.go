@@ -30,7 +30,8 @@ const (
 // PromisesResult reports whether a tick record with this state promises a run result.
 func PromisesResult(state string) bool { return state == StateOnce || state == StateTry }
 
-// FormerLinger is how long, in ms, a replica may follow a replaced schedule without storing it again.
+// FormerLinger is how long, in ms, a replica may follow a replaced schedule without storing it
+// again.
 const FormerLinger = 60_000
 
 // ClaimInfo is the part of a claim's reply that describes the stored ticks and the pause.

@@ -222,7 +222,8 @@ func (r Snapshot) MayBeRunning() bool {
 			}
 		}
 	}
-	return slices.ContainsFunc(MergeJob(r.nodes, MaxTicks, started...).Ticks, func(t TickStatus) bool {
+	ticks := MergeJob(r.nodes, MaxTicks, started...).Ticks
+	return slices.ContainsFunc(ticks, func(t TickStatus) bool {
 		switch t.Status {
 		case StatusRunning: // its replica may be about to take the run lock
 			return true

@@ -63,7 +63,8 @@ const (
 func DecideLate(reads []LateRead, abandoned func(owner string) bool) LateVerdict {
 	quorum := vote.Majority(len(reads))
 	records := make([]vote.Read, len(reads))
-	lost, confirmed := make(map[string]int), make(map[string]int) // confirmed: on nodes that were read
+	lost := make(map[string]int)
+	confirmed := make(map[string]int) // on nodes that were read
 	silent := 0
 	noData := 0
 	restarted := 0

@@ -282,7 +282,7 @@ func (m *merger) fillCommitted(tick *TickStatus, state string) {
 		tick.Status = StatusTaken
 		return
 	}
-	claimed := time.UnixMicro(int64(tick.Token)).UTC() // a fencing token encodes the time of its claim
+	claimed := time.UnixMicro(int64(tick.Token)).UTC() // a fencing token has the time of its claim
 	recent := m.now()-claimed.UnixMilli() < RunLockDelay.Milliseconds()
 	lockedFor := m.runningTicks[tick.Replica] // 0 if this replica holds the run lock for no tick
 	switch {

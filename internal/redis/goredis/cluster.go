@@ -185,7 +185,9 @@ func (n *ClusterNode) Describe(ctx context.Context) (redisinfo.ServerInfo, error
 	return n.describeAt(ctx, next)
 }
 
-func (n *ClusterNode) describeAt(ctx context.Context, server *RedisNode) (redisinfo.ServerInfo, error) {
+func (n *ClusterNode) describeAt(
+	ctx context.Context, server *RedisNode,
+) (redisinfo.ServerInfo, error) {
 	info, err := server.Describe(ctx)
 	if err != nil && !redisnode.IsErrorReply(err) {
 		return info, n.failed(server, err)

@@ -25,7 +25,7 @@ type group struct {
 	disconnect                     context.CancelFunc // ends the dials and calls in flight
 	primary                        *primaryWatch
 	sentinels                      *sentinelSet
-	lacksPort                      bool // the first sentinel has the default port, which is that of Redis
+	lacksPort                      bool // the first sentinel has the default port of Redis
 }
 
 // sentinelSteps is how many timeouts of a sentinel fit into the connect timeout. go-redis asks a
@@ -45,7 +45,8 @@ func dialGroup(
 	options := failoverOptions(parsed, timeout, connectTimeout)
 	dial := dialer(&redis.Options{DialTimeout: connectTimeout, TLSConfig: options.TLSConfig}, own)
 	primary := new(primaryWatch)
-	options.Dialer = boundedDialer(lifetime, maxElements, primary.watching(dialDuring(lifetime, dial)))
+	options.Dialer = boundedDialer(lifetime, maxElements,
+		primary.watching(dialDuring(lifetime, dial)))
 	client := redis.NewFailoverClient(options)
 	client.AddHook(primary)
 	node := WrapWithTimeouts(client, name, timeout, connectTimeout)

@@ -36,7 +36,7 @@ type RedisNode struct {
 	failover       failoverWatch
 	trips          roundTrips
 
-	unansweredSince atomic.Pointer[time.Time] // when the first call since the last reply was sent, or nil
+	unansweredSince atomic.Pointer[time.Time] // of the first call since the last reply, or nil
 }
 
 // Wrap returns a node that uses the caller's client. The caller still owns the client.
@@ -46,7 +46,9 @@ func Wrap(client *redis.Client, name string, timeout time.Duration) *RedisNode {
 
 // WrapWithTimeouts is like Wrap, but with the given connect timeout. The client's own timeouts also
 // apply.
-func WrapWithTimeouts(client *redis.Client, name string, timeout, connect time.Duration) *RedisNode {
+func WrapWithTimeouts(
+	client *redis.Client, name string, timeout, connect time.Duration,
+) *RedisNode {
 	return &RedisNode{name: name, client: client, timeout: timeout, connectTimeout: connect,
 		failover: failoverWatch{drops: rate.NewLimiter(rate.Every(time.Second), maxIdle)}}
 }

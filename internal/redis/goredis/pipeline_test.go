@@ -70,7 +70,9 @@ func TestManyLocksInOneCall(t *testing.T) {
 		return nodetest.Acquire{Keys: keys, Token: "ql1:me/1", TTL: time.Minute, Proposed: 1,
 			Allowance: time.Second, FloorAge: time.Hour, CounterTTL: time.Hour, MaxTTL: time.Minute}.Command()
 	}
-	release := func(keys nodetest.Keys) *script.Command { return nodetest.Release(keys, "ql1:me/1", 0) }
+	release := func(keys nodetest.Keys) *script.Command {
+		return nodetest.Release(keys, "ql1:me/1", 0)
+	}
 	want := func(what, got, want string, commands map[string]int) {
 		t.Helper()
 		if got != want {

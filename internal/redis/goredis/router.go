@@ -130,7 +130,8 @@ func (r *router) await(ctx context.Context, old *RedisNode) (*RedisNode, error) 
 	case <-l.done:
 		return r.primary.Load(), l.err
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: still looking for the primary in the Redis Cluster", fault.ErrTimeout)
+		return nil, fmt.Errorf("%w: still looking for the primary in the Redis Cluster",
+			fault.ErrTimeout)
 	}
 }
 
