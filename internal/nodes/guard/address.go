@@ -38,7 +38,7 @@ func (g *Guard) checkAddress(ctx context.Context) (changed bool) {
 	g.mu.Lock()
 	check := g.state.PlanAddressCheck(g.now())
 	g.mu.Unlock()
-	server, recounted := g.recount.check(ctx, check.Recount)
+	server, recounted := g.redial(ctx, check.Recount)
 	reached := redisinfo.ParseReplication(server.Info)
 	g.mu.Lock()
 	move := g.state.ObserveAddress(check, reached, server.RunID)
@@ -47,7 +47,6 @@ func (g *Guard) checkAddress(ctx context.Context) (changed bool) {
 		g.notifier.warn(move.Warning)
 	}
 	if move.Left {
-		g.recount.reset()
 		g.node.(redisnode.Redialer).Leave(ctx, check.ID)
 		g.Reconnected()
 	}

@@ -247,9 +247,6 @@ func (g *Guard) storeAdmission(a dataset.Admission) dataset.Outcome {
 	if !outcome.Renew && outcome.Refusal == nil {
 		g.backoff.reset()
 	}
-	if outcome.HasMajority {
-		g.recount.reset()
-	}
 	return outcome
 }
 

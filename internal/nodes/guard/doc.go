@@ -17,7 +17,6 @@
 //
 //	Guard       drives a dataset.State: runs admissions, checks batches and the address
 //	backoff     suspends vote requests to a node that refused one
-//	recount     drives a dataset.Recount, on a new connection
 //	serverInfo  checks that the node is independent of the other nodes
 //	link        executes a batch
 //	nodeClock   detects steps of the node's clock

@@ -17,7 +17,6 @@ type Guard struct {
 	index    int
 	info     *serverInfo
 	backoff  *backoff
-	recount  *recount
 	notifier *notifier
 	keyHook  keyHook
 
@@ -34,7 +33,6 @@ func newGuard(group *Group, node redisnode.Node, index int) *Guard {
 	g.info = &serverInfo{env: env, node: node, index: index, owners: &group.servers,
 		notifier: g.notifier}
 	g.backoff = &backoff{env: env, info: g.info}
-	g.recount = &recount{env: env, node: node, info: g.info}
 	g.state = dataset.New(&env.config, world{g})
 	return g
 }
@@ -43,8 +41,13 @@ func newGuard(group *Group, node redisnode.Node, index int) *Guard {
 type world struct{ g *Guard }
 
 func (w world) Server() redisinfo.ServerInfo { return w.g.info.cached().details }
-func (w world) Recount() dataset.Recount     { return w.g.recount.current() }
-func (w world) HasPlainAddress() bool        { return w.g.recount.isPossible() }
+func (w world) HasPlainAddress() bool        { return w.g.hasPlainAddress() }
+
+// hasPlainAddress reports whether the node is behind a plain address.
+func (g *Guard) hasPlainAddress() bool {
+	node, ok := g.node.(redisnode.Redialer)
+	return ok && node.HasPlainAddress()
+}
 
 var (
 	errDatasetChanged = fault.ErrRestarted

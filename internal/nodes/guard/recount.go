@@ -2,7 +2,6 @@ package guard
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
@@ -14,33 +13,17 @@ import (
 // modeCheck is the mode of recount.lua for a check that counts. Its other mode is ModeReadOnly.
 const modeCheck = "check"
 
-// A recount checks a node's address on a new connection, and runs recount.lua there; see
-// dataset.Recount.
-type recount struct {
-	*env
-	node redisnode.Node
-	info *serverInfo
-
-	mu    sync.Mutex // guards state
-	state dataset.Recount
-}
-
-// isPossible reports whether the node is behind a plain address.
-func (r *recount) isPossible() bool {
-	node, ok := r.node.(redisnode.Redialer)
-	return ok && node.HasPlainAddress()
-}
-
-// check makes a new connection to the node's address. The result reached describes the server that
+// redial makes a new connection to the node's address. The result reached describes the server that
 // answered, and is zero if none did.
 //
-// The argument lacking is true if the primary lacks its majority. Only then does check also run
+// The argument lacking is true if the primary lacks its majority. Only then does redial also run
 // recount.lua, and set the result done if the primary has its majority now. For a primary that had
-// its majority anyway, done would always be true, and would cause a needless handshake.
-func (r *recount) check(
+// its majority anyway, done would always be true, and would cause a needless handshake. See
+// dataset.Recount.
+func (g *Guard) redial(
 	ctx context.Context, lacking bool,
 ) (reached redisinfo.ServerInfo, done bool) {
-	extra := dataset.ExtraQuarantine(r.info.cached().details)
+	extra := dataset.ExtraQuarantine(g.info.cached().details)
 	var reply script.RecountReply
 	check := func(ctx context.Context, node redisnode.Node) (err error) {
 		defer redisnode.RecoverAsError(&err)
@@ -50,48 +33,51 @@ func (r *recount) check(
 		}
 		reached = server
 		if lacking {
-			reply, err = r.ask(ctx, node, server, modeCheck, extra)
+			reply, err = g.recount(ctx, node, server, modeCheck, extra)
 		}
 		return err
 	}
-	err := r.node.(redisnode.Redialer).Redial(ctx, check)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.state.ObserveCheck(r.now(), reply, err)
+	err := g.node.(redisnode.Redialer).Redial(ctx, check)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.state.Recount.ObserveCheck(g.now(), reply, err)
 	return reached, reply.Letter == script.Done
 }
 
-// refresh reads the outlook from the node, unless it is recent. A failure leaves it as it is.
-func (r *recount) refresh(ctx context.Context) {
-	extra := dataset.ExtraQuarantine(r.info.cached().details)
-	if r.current().IsRecent(r.now()) || !r.isPossible() {
+// readOutlook reads the outlook from the node, unless it is recent. A failure leaves it as it is.
+func (g *Guard) readOutlook(ctx context.Context) {
+	extra := dataset.ExtraQuarantine(g.info.cached().details)
+	g.mu.Lock()
+	isRecent := g.state.Recount.IsRecent(g.now())
+	g.mu.Unlock()
+	if isRecent || !g.hasPlainAddress() {
 		return
 	}
 	defer redisnode.RecoverAsError(new(error))
-	if server, err := r.node.Describe(ctx); err == nil {
-		_, _ = r.ask(ctx, r.node, server, dataset.ModeReadOnly, extra)
+	if server, err := g.node.Describe(ctx); err == nil {
+		_, _ = g.recount(ctx, g.node, server, dataset.ModeReadOnly, extra)
 	}
 }
 
-// ask runs recount.lua on the argument node, and stores in r.state when or whether the stop will
-// end. The argument server must be what node.Describe has just returned. If that description
-// already rules out a recount, for example because the server is not a primary, ask sends no script
-// and returns a zero reply.
-func (r *recount) ask(
+// recount runs recount.lua on the argument node, and stores when or whether the stop will end. The
+// argument server must be what node.Describe has just returned. If that description already rules
+// out a recount, for example because the server is not a primary, recount sends no script and
+// returns a zero reply.
+func (g *Guard) recount(
 	ctx context.Context, node redisnode.Node, server redisinfo.ServerInfo, mode string,
 	extra time.Duration,
 ) (reply script.RecountReply, err error) {
-	if server.RunID != r.info.cached().details.RunID {
+	if server.RunID != g.info.cached().details.RunID {
 		return reply, dataset.ErrAddressMoved
 	}
 	state := redisinfo.ParseReplication(server.Info)
-	r.mu.Lock()
-	counts := r.state.ObserveServer(r.now(), server, state)
-	r.mu.Unlock()
+	g.mu.Lock()
+	counts := g.state.Recount.ObserveServer(g.now(), server, state)
+	g.mu.Unlock()
 	if !counts {
 		return reply, nil
 	}
-	command := r.commands.Recount(mode, extra, state, dataset.OriginOf(server).Process)
+	command := g.commands.Recount(mode, extra, state, dataset.OriginOf(server).Process)
 	batch := redisnode.Batch{Calls: []redisnode.Call{{Command: command}}}
 	if err := node.Exec(ctx, &batch); err != nil {
 		return reply, err
@@ -101,25 +87,11 @@ func (r *recount) ask(
 	}
 	reply, err = script.ParseRecount(batch.Calls[0].Reply)
 	if err == nil {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.state.ObserveReply(r.now(), reply)
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.state.Recount.ObserveReply(g.now(), reply)
 	}
 	return reply, err
-}
-
-// reset forgets the last stop.
-func (r *recount) reset() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.state.Reset()
-}
-
-// current returns a copy of the state.
-func (r *recount) current() dataset.Recount {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.state
 }
 
 // withOutlook adds a forecast to a refusal about missing Redis replicas, and returns the result.
@@ -130,7 +102,7 @@ func (g *Guard) withOutlook(ctx context.Context, refusal error) error {
 	if !ok {
 		return refusal
 	}
-	g.recount.refresh(ctx)
+	g.readOutlook(ctx)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.state.UpdateStop(g.now(), stop)

@@ -120,7 +120,7 @@ func (s *State) PlanChecks(now clock.Reading, untilNext time.Duration) (address,
 // node needs no regular check.
 func (s *State) isAddressCheckDue(now clock.Reading, untilNext time.Duration) bool {
 	checkCanEndStop := s.lacksMajority() || s.address.hasLeft(s.address.primaryID)
-	if checkCanEndStop && s.world.Recount().isDue(now) {
+	if checkCanEndStop && s.Recount.isDue(now) {
 		return true
 	}
 	return s.address.hadReplicas && s.address.isDue(now, untilNext)
@@ -179,6 +179,7 @@ func (s *State) leavePrimary(id string, sameProcess bool) Move {
 		move.Warning = warnAddressLeft
 	}
 	s.address.leftID = id
+	s.Recount.reset()
 	if s.address.primaryID == id { // else a request has reached another primary meanwhile
 		s.refusal = refusal
 		s.expectedID = ""

@@ -78,10 +78,9 @@ type Admission struct {
 
 // An Outcome says what follows from an Admission.
 type Outcome struct {
-	Renew       bool          // nothing was stored; repeat the admission with ModeRenew
-	Refusal     error         // the node is missing Redis replicas
-	MaxTTL      time.Duration // Config.LargestMaxTTL must be at least this from now on
-	HasMajority bool          // the node is admitted, and needs no Recount
+	Renew   bool          // nothing was stored; repeat the admission with ModeRenew
+	Refusal error         // the node is missing Redis replicas
+	MaxTTL  time.Duration // Config.LargestMaxTTL must be at least this from now on
 }
 
 // ObserveAdmission stores an admission. Unless the outcome is Renew or a refusal, votes must come
@@ -112,7 +111,9 @@ func (s *State) ObserveAdmission(now clock.Reading, a Admission) (o Outcome) {
 	}
 	s.expectedID = id
 	s.admittedAt = now.Mono
-	o.HasMajority = !s.lacksMajority()
+	if !s.lacksMajority() {
+		s.Recount.reset()
+	}
 	return o
 }
 

@@ -23,7 +23,6 @@ type scene struct {
 	largestMaxTTL               time.Duration
 	hasSentinels, hasOtherNodes bool
 	server                      redisinfo.ServerInfo
-	recount                     dataset.Recount
 	list                        dataset.Listing // what the sentinels list
 	clusterNodes                string
 	jump                        dataset.Jump
@@ -33,7 +32,6 @@ type scene struct {
 }
 
 func (s *scene) Server() redisinfo.ServerInfo { return s.server }
-func (s *scene) Recount() dataset.Recount     { return s.recount }
 func (s *scene) HasPlainAddress() bool        { return !s.hasSentinels && !s.server.Cluster }
 
 func (s *scene) input(verb string, f facts) {
@@ -157,9 +155,6 @@ func (s *scene) listedServers(a dataset.Admission, reached string) (servers int,
 func (s *scene) store(a dataset.Admission) (refusal error) {
 	outcome := s.state.ObserveAdmission(s.now, a)
 	s.largestMaxTTL = max(s.largestMaxTTL, outcome.MaxTTL)
-	if outcome.HasMajority {
-		s.recount.Reset()
-	}
 	if outcome.Renew {
 		s.print("not admitted: restart its quarantine")
 	}
@@ -283,18 +278,17 @@ func (s *scene) checkAddress(f facts) {
 	case !check.Recount:
 	case runID != s.server.RunID:
 		failure = dataset.ErrAddressMoved
-	case s.recount.ObserveServer(s.now, s.server, reached):
+	case s.state.Recount.ObserveServer(s.now, s.server, reached):
 		s.print("run recount.lua")
-		s.recount.ObserveReply(s.now, reply)
+		s.state.Recount.ObserveReply(s.now, reply)
 	}
-	s.recount.ObserveCheck(s.now, reply, failure)
+	s.state.Recount.ObserveCheck(s.now, reply, failure)
 	s.move(check.ID, s.state.ObserveAddress(check, reached, runID))
 }
 
 func (s *scene) move(id string, move dataset.Move) {
 	switch {
 	case move.Left:
-		s.recount.Reset()
 		s.print("the address has left %s: disconnect", id)
 	case move.Returned:
 		s.print("the address is back at %s", id)

@@ -34,12 +34,12 @@ type outlook struct {
 }
 
 // isDue reports whether a node that does not vote needs its next check.
-func (r Recount) isDue(now clock.Reading) bool {
+func (r *Recount) isDue(now clock.Reading) bool {
 	return r.checkedAt.IsZero() || now.Since(r.checkedAt) >= r.delay
 }
 
 // IsRecent reports whether the outlook need not be read again.
-func (r Recount) IsRecent(now clock.Reading) bool {
+func (r *Recount) IsRecent(now clock.Reading) bool {
 	return !r.outlook.readAt.IsZero() && now.Since(r.outlook.readAt) < 2*recountInterval
 }
 
@@ -69,8 +69,8 @@ func (r *Recount) ObserveCheck(now clock.Reading, reply script.RecountReply, fai
 	}
 }
 
-// Reset forgets the last stop.
-func (r *Recount) Reset() {
+// reset forgets the last stop.
+func (r *Recount) reset() {
 	r.outlook = outlook{}
 	r.failure = nil
 }
@@ -105,7 +105,7 @@ func obstacleOf(reply script.RecountReply) error {
 
 // outlook returns the last known outlook.
 func (s *State) outlook() outlook {
-	r := s.world.Recount()
+	r := &s.Recount
 	o := r.outlook
 	switch {
 	case !s.world.HasPlainAddress():

@@ -22,12 +22,13 @@ type Config struct {
 // nothing.
 type World interface {
 	Server() redisinfo.ServerInfo // from the last full INFO
-	Recount() Recount
 	HasPlainAddress() bool
 }
 
 // A State is what a client knows about the dataset of one node. It is not safe for concurrent use.
 type State struct {
+	Recount Recount // the driver passes it the checks of the address
+
 	config *Config
 	world  World
 
