@@ -185,7 +185,7 @@ var datasetMutants = []Mutant{
 		" && state.Replicas == 0", ""),
 	inDataset("listing.go", "TrustReplicas lowers the count",
 		"a client that counts no servers does not lower their number",
-		" && !s.replicas.trusted", ""),
+		" && !s.config.TrustReplicas", ""),
 	inDataset("listing.go", "a run ID lowers the count",
 		"a client without master_replid does not lower the number",
 		" && !seen.NoReplID", ""),

@@ -14,10 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
-var (
-	errNeverAdmitted = fault.ErrUnused
-	errBadAdmission  = errors.New("invalid reply to an admission")
-)
+var errBadAdmission = errors.New("invalid reply to an admission")
 
 // An infoReply is a reply to INFO, and the time at which INFO was sent. An admission may use the
 // reply only right after it arrived. The zero value means that there is no reply.
@@ -83,7 +80,7 @@ func (g *Guard) admitDataset(
 		switch {
 		case err != nil:
 			return nil, err
-		case refusal == errDatasetChanged:
+		case refusal == fault.ErrRestarted:
 			info = infoReply{}
 			continue
 		case refusal != nil:
@@ -101,7 +98,7 @@ func (g *Guard) admitDataset(
 		}
 		info = infoOf(batch)
 	}
-	return g.refuse(errDatasetChanged), nil
+	return g.refuse(fault.ErrRestarted), nil
 }
 
 // admitWithoutInfo ends an admission whose INFO has failed.
@@ -219,14 +216,14 @@ func (g *Guard) handleAdmission(
 	case err != nil:
 		return err, nil
 	case reply.Letter == script.Unconfirmed: // a flush or an admission came between the two steps
-		return g.refuse(errDatasetChanged), nil
+		return g.refuse(fault.ErrRestarted), nil
 	case reply.Letter == script.TooFewServers:
 		g.mu.Lock()
 		stop := g.state.ObserveTooFewServers(g.now(), state, reply.Servers)
 		g.mu.Unlock()
 		return g.refuse(stop), nil
 	case reply.Letter == script.Exists && mode == dataset.ModeReadOnly:
-		return g.refuse(errNeverAdmitted), nil
+		return g.refuse(fault.ErrUnused), nil
 	case reply.Letter == script.Exists: // a precaution: no mode that writes gets this reply
 		return errBadAdmission, nil
 	}

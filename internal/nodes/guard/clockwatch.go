@@ -89,7 +89,7 @@ func (w *clockWatch) attributeStep(g *Guard, wallShift, limit time.Duration) {
 			return
 		}
 		select {
-		case <-time.After(w.limits.MinorityWait):
+		case <-time.After(w.settings.Limits.MinorityWait):
 		case <-w.stopped:
 			return
 		}
@@ -106,7 +106,7 @@ func (w *clockWatch) sampleOthers(except *Guard) {
 	}
 	done := make(chan struct{})
 	go func() { sampling.Wait(); close(done) }()
-	timer := time.NewTimer(w.limits.MinorityWait)
+	timer := time.NewTimer(w.settings.Limits.MinorityWait)
 	defer timer.Stop()
 	select {
 	case <-done:
@@ -133,7 +133,7 @@ func (w *clockWatch) countSteps(
 
 // attributeToNode restarts the node's quarantine, so that other clients ignore its votes too.
 func (w *clockWatch) attributeToNode(g *Guard, step time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), w.limits.RequestTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), w.settings.Limits.RequestTimeout)
 	defer cancel()
 	if _, off := g.expected(); !off {
 		// If this fails, only this client ignores the node's votes.

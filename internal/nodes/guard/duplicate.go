@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -80,7 +81,7 @@ func (g *Guard) checkOwnServer(
 			return refusal, err
 		}
 		if server, own = g.info.ownServerWith(id); !own {
-			return errDatasetChanged, nil // the address leads to more than one server
+			return fault.ErrRestarted, nil // the address leads to more than one server
 		}
 	}
 	noteServer(batch, cmp.Or(server, redisinfo.UnknownServer))

@@ -6,7 +6,6 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
-	"github.com/quorumlock/quorumlock/internal/nodes/timing"
 	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -16,7 +15,6 @@ import (
 type env struct {
 	settings Settings
 	config   dataset.Config // the settings that the rules depend on
-	limits   timing.Limits
 	commands *command.Builder
 	nodeKey  string          // of the restart guard's record
 	stopped  <-chan struct{} // ends background work
@@ -42,7 +40,7 @@ func NewGroup(
 	sampleClock func(node int),
 ) *Group {
 	g := &Group{servers: serverOwners{nodes: nodes},
-		env: &env{settings: settings, limits: settings.Limits, commands: commands,
+		env: &env{settings: settings, commands: commands,
 			nodeKey: commands.Keys.Node(), stopped: stopped}}
 	g.config = dataset.Config{Guard: settings.Guard, TrustReplicas: settings.TrustReplicas,
 		TrustAOF: settings.TrustAOF, ReadOnly: settings.ReadOnly, Prefix: settings.Prefix,

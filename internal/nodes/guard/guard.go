@@ -6,7 +6,6 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
-	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -48,11 +47,6 @@ func (g *Guard) hasPlainAddress() bool {
 	node, ok := g.node.(redisnode.Redialer)
 	return ok && node.HasPlainAddress()
 }
-
-var (
-	errDatasetChanged = fault.ErrRestarted
-	errNotPrimary     = fault.ErrReplica
-)
 
 // expected returns the ID of the dataset that votes must come from, and whether the guard is off.
 func (g *Guard) expected() (id string, off bool) {

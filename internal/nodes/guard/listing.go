@@ -7,6 +7,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -93,7 +94,7 @@ func (g *Guard) readClusterListing(
 	}
 	state := redisinfo.ParseReplication(batch.Replication)
 	if state.Identity != list.ID || state.Role != "master" {
-		return list, errDatasetChanged, nil
+		return list, fault.ErrRestarted, nil
 	}
 	list.Servers, list.Obstacle = dataset.ClusterServers(batch.Members)
 	return list, nil, nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -22,7 +23,7 @@ func (g *Guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) err
 	inFuture, changed := false, false
 	for i := range batch.Calls {
 		c := &batch.Calls[i]
-		if c.Guarded && errors.Is(c.Err, errDatasetChanged) {
+		if c.Guarded && errors.Is(c.Err, fault.ErrRestarted) {
 			retry = append(retry, i)
 			changed = true
 			continue

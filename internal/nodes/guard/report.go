@@ -70,7 +70,7 @@ func (g *Guard) Report(refusal error) NodeReport {
 	}
 	refuses := r.GoodReplicas < r.MinReplicas && !redisinfo.IgnoresMinReplicas(r.ServerInfo)
 	// No client can admit a node that refuses writes, so that refusal is the cause.
-	if (r.Err == nil || errors.Is(r.Err, errNeverAdmitted)) && refuses {
+	if (r.Err == nil || errors.Is(r.Err, fault.ErrUnused)) && refuses {
 		r.Err = fmt.Errorf("not usable: it refuses writes because min-replicas-to-write is %d and"+
 			" only %d of its Redis replicas answer", r.MinReplicas, r.GoodReplicas)
 		r.Err = fault.TooFewReplicas.Wrap(r.Err)

@@ -247,9 +247,9 @@ func (s *serverOwners) checkIndependent(node int, details redisinfo.ServerInfo) 
 		return dataset.ErrSentinel
 	case details.Role == "slave":
 		if primary := s.nodeAt(details.Primary); primary != "" {
-			return fmt.Errorf("%w of another node, %s", errNotPrimary, primary)
+			return fmt.Errorf("%w of another node, %s", fault.ErrReplica, primary)
 		}
-		return errNotPrimary
+		return fault.ErrReplica
 	}
 	return nil
 }

@@ -96,7 +96,7 @@ func (s *State) checkLeft(id string) Judgment {
 // is none if the node never had a Redis replica, or has no plain address. The next call must follow
 // within untilNext, which is at most 10 s.
 func (s *State) PlanChecks(now clock.Reading, untilNext time.Duration) (address, handshake bool) {
-	if s.off || s.replicas.trusted || !s.world.HasPlainAddress() {
+	if s.off || s.config.TrustReplicas || !s.world.HasPlainAddress() {
 		return false, false
 	}
 	hasMajority := s.replicas.servers > 1 && s.refusal == nil && !s.lacksMajority()

@@ -163,7 +163,7 @@ func (s *State) storeDataset(now clock.Reading, a Admission) {
 		s.unsynced = !a.Origin.durable
 		// The node was a single server, and this server was never promoted.
 		firstReplica := s.lastID != "" && r.servers == 0 && state.PreviousIdentity == ""
-		*r = replicaSet{trusted: r.trusted, votesAt: votesAt, firstReplica: firstReplica}
+		*r = replicaSet{votesAt: votesAt, firstReplica: firstReplica}
 	}
 	// For one dataset, r.votesAt never moves later, because CheckHeldKeys voids all renewals before
 	// that time. Suppose that a primary has voted since 02:00, and that a clock step restarts its

@@ -31,7 +31,7 @@ func ExtraQuarantine(server redisinfo.ServerInfo) time.Duration {
 //
 // If A has its majority again, the failover was undone, and A is admitted as usual.
 func (s *State) isReplacedPrimary(state redisinfo.Replication, reply script.Reply) bool {
-	return !s.replicas.trusted && state.Identity == s.previousID &&
+	return !s.config.TrustReplicas && state.Identity == s.previousID &&
 		2*(1+state.Replicas) <= reply.Servers
 }
 

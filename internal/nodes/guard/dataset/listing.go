@@ -140,7 +140,7 @@ func (s *State) PlanMembers(now clock.Reading) bool {
 // TrustReplicas counts no servers, so it must not lower that number, on which other clients rely.
 func (s *State) mayCheckMembers(now clock.Reading) bool {
 	canList := s.isCluster() && s.listing.Obstacle == nil // else PlanListing retries, and slower
-	mayLowerCount := canList && !s.replicas.trusted && !s.config.ReadOnly
+	mayLowerCount := canList && !s.config.TrustReplicas && !s.config.ReadOnly
 	return mayLowerCount && (s.membersAt.IsZero() || now.Since(s.membersAt) >= membersInterval)
 }
 

@@ -35,7 +35,6 @@ const (
 // Otherwise a holder could renew its lock on R, while the key expires on P. P could then grant the
 // same lock to another client.
 type replicaSet struct {
-	trusted bool // TrustReplicas is set, so nothing is checked
 	// servers is the largest number of servers seen since the last recount. It is 0 if the node
 	// never had a Redis replica, with one exception. If min-replicas-to-write is set, admit.lua
 	// stores at least 1 when it admits a new dataset.
@@ -72,7 +71,7 @@ func (s *replicaSet) observe(
 	}
 	moreServers := r.Replicas > 0 && 1+r.Replicas > s.servers
 	countedForAnother := id != "" && id != r.Identity
-	return !s.trusted && (moreServers || countedForAnother)
+	return moreServers || countedForAnother
 }
 
 // stopsAfterFailover reports whether the node would not vote after a failover, because its
@@ -84,12 +83,13 @@ func (s *replicaSet) observe(
 // The result stays true if an operator has removed the third server on purpose. A removed Redis
 // replica looks like one that is cut off. So outside a Redis Cluster, the recorded number of
 // servers does not fall by itself while the node votes.
-func (s *replicaSet) stopsAfterFailover() bool {
-	return !s.trusted && s.servers >= 3 && 2*s.connected <= s.servers
+func (s *State) stopsAfterFailover() bool {
+	r := &s.replicas
+	return !s.config.TrustReplicas && r.servers >= 3 && 2*r.connected <= r.servers
 }
 
-// observeServers calls replicaSet.observe and returns its result. It also records when a server was
-// last missing.
+// observeServers calls replicaSet.observe and returns its result, or false with TrustReplicas. It
+// also records when a server was last missing.
 func (s *State) observeServers(now clock.Reading, seen Seen) (outdated bool) {
 	if seen.Replicas < s.replicas.connected {
 		s.changedAt = now
@@ -106,7 +106,7 @@ func (s *State) observeServers(now clock.Reading, seen Seen) (outdated bool) {
 	if 1+seen.Replicas < s.replicas.servers {
 		s.address.unsettledAt = seen.Sent
 	}
-	return outdated
+	return outdated && !s.config.TrustReplicas
 }
 
 // observeReplicas records the replicas in a batch's INFO, and reports whether an admission is due.
@@ -131,7 +131,7 @@ func (s *State) checkMajority(now, at clock.Reading) error {
 	if r.belowMin {
 		return errBelowMinReplicas
 	}
-	if r.trusted || r.servers < 2 {
+	if s.config.TrustReplicas || r.servers < 2 {
 		return nil
 	}
 	hadMajorityRecently := !r.lastMajority.IsZero() && at.Since(r.lastMajority) <= replicaGrace

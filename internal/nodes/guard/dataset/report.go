@@ -27,7 +27,7 @@ type Status struct {
 // Status returns the node's status.
 func (s *State) Status() Status {
 	status := Status{Off: s.off, Contacted: s.contacted, Refusal: s.refusal, MaxTTL: s.maxTTL,
-		Cause: s.cause, StopsAfterFailover: s.replicas.stopsAfterFailover()}
+		Cause: s.cause, StopsAfterFailover: s.stopsAfterFailover()}
 	if !s.off {
 		status.VotesFrom = s.lastQuarantineEnd()
 	}
@@ -98,7 +98,7 @@ func (s *State) ReportReplicaCount() (before, now int, due bool) {
 	last := &s.reportedReplicas
 	now = max(s.replicas.servers-1, 0)
 	switch {
-	case s.refusal != nil || s.replicas.trusted:
+	case s.refusal != nil || s.config.TrustReplicas:
 	case last.stop != nil:
 		before = last.stop.replicas
 		due = now < before && !last.stop.replaced

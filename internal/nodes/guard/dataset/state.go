@@ -66,8 +66,7 @@ type State struct {
 
 // New returns the state of a node that has not been contacted.
 func New(config *Config, world World) *State {
-	return &State{config: config, world: world, off: !config.Guard,
-		replicas: replicaSet{trusted: config.TrustReplicas}}
+	return &State{config: config, world: world, off: !config.Guard}
 }
 
 // Seen is what the INFO at the end of a batch has shown.

@@ -56,7 +56,7 @@ func (s *State) CheckAdmitted(id string) (refusal error) {
 // the server of another node. TrustReplicas removes only the first reason, so the proof is still
 // needed if the client has other nodes.
 func (s *State) PlanHeldKeys(hasOtherNodes bool) (id string, needsProof bool) {
-	return s.lastID, !s.off && (!s.replicas.trusted || hasOtherNodes)
+	return s.lastID, !s.off && (!s.config.TrustReplicas || hasOtherNodes)
 }
 
 // ObserveHeldKeys judges the server that has given replies that rely on a held key. If there is no
@@ -84,7 +84,7 @@ func (s *State) CheckHeldKeys(now clock.Reading) (refusal error) {
 	if left := s.HeldKeysWait(now); left > 0 {
 		return &WaitError{Left: left, Cause: s.cause}
 	}
-	if s.replicas.trusted || s.replicas.servers == 0 {
+	if s.config.TrustReplicas || s.replicas.servers == 0 {
 		return nil
 	}
 	return s.checkMajority(now, now)
@@ -93,7 +93,7 @@ func (s *State) CheckHeldKeys(now clock.Reading) (refusal error) {
 // HeldKeysWait returns for how much longer a quarantine keeps held keys from counting, or 0.
 func (s *State) HeldKeysWait(now clock.Reading) time.Duration {
 	r := &s.replicas
-	if r.trusted || r.servers == 0 || r.firstReplica {
+	if s.config.TrustReplicas || r.servers == 0 || r.firstReplica {
 		return 0
 	}
 	return max(0, r.votesAt-now.Mono)

@@ -79,7 +79,7 @@ func aofWarning(settings *Config, details redisinfo.ServerInfo, hadReplicas bool
 // quarantine that the command could end, so the command only lowers the recorded number of servers.
 func (s *State) failoverWarning(now clock.Reading) string {
 	hasMajority := 2*(1+s.replicas.connected) > s.replicas.servers // else it reports a stop
-	if !hasMajority || !s.replicas.stopsAfterFailover() {
+	if !hasMajority || !s.stopsAfterFailover() {
 		return ""
 	}
 	remedy := followManual
