@@ -19,18 +19,19 @@ var errBadAdmission = errors.New("invalid reply to an admission")
 // An infoReply is a reply to INFO, and the time at which INFO was sent. An admission may use the
 // reply only right after it arrived. The zero value means that there is no reply.
 type infoReply struct {
-	text   string
+	state  redisinfo.Replication
 	err    error
 	at     clock.Reading
 	server string // the address that answered, if the node can move between servers
 
-	allConnected bool           // the node's Redis Cluster lists no other servers than those in text
-	origin       dataset.Origin // of the dataset in text; see Guard.withOrigin
+	allConnected bool           // the node's Redis Cluster lists no other servers than those in state
+	origin       dataset.Origin // of the dataset in state; see Guard.withOrigin
 }
 
 // infoOf returns the reply to the INFO that ended a batch.
 func infoOf(b *redisnode.Batch) infoReply {
-	return infoReply{text: b.Replication, err: b.ReplicationErr, at: b.Sent, server: b.Server}
+	return infoReply{state: redisinfo.ParseReplication(b.Replication), err: b.ReplicationErr,
+		at: b.Sent, server: b.Server}
 }
 
 // admit runs an admission, which determines when a dataset may start to vote. The argument info is
@@ -45,13 +46,11 @@ func (g *Guard) admit(ctx context.Context, mode string, info infoReply) (refusal
 		mode = dataset.ModeReadOnly
 	}
 	refusal, err = g.admitDataset(ctx, mode, info)
-	if err != nil || mode != dataset.ModeNormal || !g.startMembersCheck() {
-		return g.withOutlook(ctx, refusal), err
+	if err == nil && mode == dataset.ModeNormal && g.startMembersCheck() {
+		if info, err = g.readMembers(ctx); err == nil && info.allConnected {
+			refusal, err = g.admitDataset(ctx, mode, info)
+		}
 	}
-	if info, err = g.readMembers(ctx); err != nil || !info.allConnected {
-		return g.withOutlook(ctx, refusal), err
-	}
-	refusal, err = g.admitDataset(ctx, mode, info)
 	return g.withOutlook(ctx, refusal), err
 }
 
@@ -60,7 +59,7 @@ func (g *Guard) admitDataset(
 	ctx context.Context, mode string, info infoReply,
 ) (refusal, err error) {
 	for range 3 { // the dataset can change between INFO and the admission
-		if redisinfo.ParseReplication(info.text).Identity == "" && info.err == nil {
+		if info.state.Identity == "" && info.err == nil {
 			if info, refusal, err = g.readInfo(ctx, mode); refusal != nil || err != nil {
 				return refusal, err
 			}
@@ -68,15 +67,14 @@ func (g *Guard) admitDataset(
 		if info, refusal, err = g.withOrigin(ctx, info); refusal != nil || err != nil {
 			return refusal, err
 		}
-		state := redisinfo.ParseReplication(info.text)
 		if info.err != nil {
 			return g.admitWithoutInfo(info.err), nil
 		}
-		if refusal := g.checkPrimary(state); refusal != nil {
+		if refusal := g.checkPrimary(info.state); refusal != nil {
 			return g.refuse(refusal), nil
 		}
-		admission := g.admission(mode, state, info)
-		admission.Listed, refusal, err = g.listedServers(ctx, state)
+		admission := g.admission(mode, info)
+		admission.Listed, refusal, err = g.listedServers(ctx, info.state)
 		switch {
 		case err != nil:
 			return nil, err
@@ -90,11 +88,11 @@ func (g *Guard) admitDataset(
 		if err != nil {
 			return nil, err
 		}
-		if redisinfo.ParseReplication(batch.Replication).Identity == state.Identity {
+		if redisinfo.ParseReplication(batch.Replication).Identity == info.state.Identity {
 			g.mu.Lock()
 			g.server = batch.Server
 			g.mu.Unlock()
-			return g.handleAdmission(ctx, mode, info, state, &batch.Calls[0])
+			return g.handleAdmission(ctx, mode, info, &batch.Calls[0])
 		}
 		info = infoOf(batch)
 	}
@@ -121,24 +119,20 @@ func (g *Guard) checkPrimary(state redisinfo.Replication) (refusal error) {
 	return j.Refusal
 }
 
-// admission returns the arguments for admitting the dataset in state, apart from Listed.
-func (g *Guard) admission(
-	mode string, state redisinfo.Replication, info infoReply,
-) command.Admission {
+// admission returns the arguments for admitting the dataset in info, apart from Listed.
+func (g *Guard) admission(mode string, info infoReply) command.Admission {
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	if mode == dataset.ModeNormal && info.allConnected {
 		mode = dataset.ModeLower
 	} else if mode == dataset.ModeNormal && g.settings.TrustAOF {
-		g.mu.Lock()
 		mode = g.state.AOFMode(info.origin)
-		g.mu.Unlock()
 	}
 	server := g.info.cached().details
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return command.Admission{Mode: mode, State: state, Process: info.origin.Process,
+	return command.Admission{Mode: mode, State: info.state, Process: info.origin.Process,
 		TrustReplicas: g.settings.TrustReplicas, Extra: dataset.ExtraQuarantine(server),
 		Overlap: g.config.Overlap(server), Evicts: server.Evicts,
-		SawOldPrimary: g.state.SawOldPrimary(state.Identity)}
+		SawOldPrimary: g.state.SawOldPrimary(info.state.Identity)}
 }
 
 // sendAdmission sends an admission followed by INFO, and returns the last batch that it sent.
@@ -205,8 +199,7 @@ func (g *Guard) isStopped() bool {
 
 // handleAdmission processes the node's reply to an admission.
 func (g *Guard) handleAdmission(
-	ctx context.Context, mode string, info infoReply, state redisinfo.Replication,
-	call *redisnode.Call,
+	ctx context.Context, mode string, info infoReply, call *redisnode.Call,
 ) (refusal, err error) {
 	if call.Err != nil {
 		return g.refuse(fmt.Errorf("not usable: admission: %w", call.Err)), nil
@@ -219,15 +212,14 @@ func (g *Guard) handleAdmission(
 		return g.refuse(fault.ErrRestarted), nil
 	case reply.Letter == script.TooFewServers:
 		g.mu.Lock()
-		stop := g.state.ObserveTooFewServers(g.now(), state, reply.Servers)
-		g.mu.Unlock()
-		return g.refuse(stop), nil
+		defer g.mu.Unlock()
+		return g.state.ObserveTooFewServers(g.now(), info.state, reply.Servers), nil
 	case reply.Letter == script.Exists && mode == dataset.ModeReadOnly:
 		return g.refuse(fault.ErrUnused), nil
 	case reply.Letter == script.Exists: // a precaution: no mode that writes gets this reply
 		return errBadAdmission, nil
 	}
-	outcome := g.storeAdmission(dataset.Admission{Mode: mode, State: state, Sent: info.at,
+	outcome := g.storeAdmission(dataset.Admission{Mode: mode, State: info.state, Sent: info.at,
 		Origin: info.origin, Reply: reply})
 	if outcome.Renew {
 		return g.admit(ctx, dataset.ModeRenew, info)

@@ -51,7 +51,7 @@ func (g *Guard) checkRemoval(ctx context.Context, state redisinfo.Replication) (
 	if !due {
 		return false, nil
 	}
-	batch, err := g.sendAdmission(ctx, "", g.admission(dataset.ModeReadOnly, state, infoReply{}))
+	batch, err := g.sendAdmission(ctx, "", g.admission(dataset.ModeReadOnly, infoReply{state: state}))
 	if err != nil {
 		return false, err
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
-	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 )
 
 var errOriginUnknown = errors.New("not usable: INFO failed, so the client cannot tell a restart" +
@@ -25,7 +24,7 @@ var errOriginUnknown = errors.New("not usable: INFO failed, so the client cannot
 //     may vote alone. So the restarted primary would vote, although its Redis replica may have been
 //     promoted meanwhile and may vote too.
 func (g *Guard) withOrigin(ctx context.Context, info infoReply) (_ infoReply, refusal, err error) {
-	state := redisinfo.ParseReplication(info.text)
+	state := info.state
 	isPrimary := info.err == nil && state.Role == "master"
 	hasOrigin := info.origin.Identity == state.Identity
 	if !isPrimary || state.NoReplID || hasOrigin {

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
-	"github.com/quorumlock/quorumlock/internal/protocol/redisinfo"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -131,13 +130,13 @@ func (g *Guard) execGuarded(ctx context.Context, batch *redisnode.Batch, id stri
 
 // admitFor runs an admission that decides whether the replies of a batch count.
 func (g *Guard) admitFor(ctx context.Context, batch *redisnode.Batch) (refusal, err error) {
-	if refusal, err = g.admit(ctx, dataset.ModeNormal, infoOf(batch)); refusal != nil || err != nil {
+	info := infoOf(batch)
+	if refusal, err = g.admit(ctx, dataset.ModeNormal, info); refusal != nil || err != nil {
 		return refusal, err
 	}
-	id := redisinfo.ParseReplication(batch.Replication).Identity
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.state.CheckAdmitted(id), nil
+	return g.state.CheckAdmitted(info.state.Identity), nil
 }
 
 // requestInfo makes a batch expect the dataset with this ID. The batch then also reads the node's

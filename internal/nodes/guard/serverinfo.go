@@ -141,7 +141,8 @@ func (s *serverInfo) refresh(ctx context.Context) (info infoReply, refusal, err 
 		s.invalidate()
 		return info, nil, err
 	}
-	info.text = details.Info
+	text := details.Info
+	info.state = redisinfo.ParseReplication(text)
 	details.Info = "" // the text is not cached
 	info.server = details.Server
 	info.origin = dataset.OriginOf(details)
@@ -165,7 +166,7 @@ func (s *serverInfo) refresh(ctx context.Context) (info infoReply, refusal, err 
 	// forbids INFO. Clearing the refusal would let that server vote twice.
 	if err == nil || !redisnode.IsUnsupported(err) {
 		s.details = details
-		s.backups.observe(details.Replicas, info.text, info.at.Mono)
+		s.backups.observe(details.Replicas, text, info.at.Mono)
 		s.id = redisinfo.ServerIDOf(details.RunID)
 		if s.refusal == nil {
 			s.refusedAt = info.at.Mono

@@ -94,7 +94,7 @@ func (s *scene) admit(f facts) {
 	} else if refusal = s.prepare(a, f.text("answered-by", seen.Identity)); refusal != nil {
 		refusal = s.state.Refuse(refusal)
 	} else if tooFew {
-		refusal = s.state.Refuse(s.state.ObserveTooFewServers(s.now, a.State, a.Reply.Servers))
+		refusal = s.state.ObserveTooFewServers(s.now, a.State, a.Reply.Servers)
 	} else {
 		refusal = s.store(a)
 	}

@@ -154,8 +154,8 @@ func (s *State) IsStopped() bool {
 	return stopped
 }
 
-// ObserveTooFewServers returns the refusal of a new dataset that admit.lua has not admitted,
-// because too few of this number of servers are connected. The driver passes it to Refuse.
+// ObserveTooFewServers stores and returns the refusal of a new dataset that admit.lua has not
+// admitted, because too few of this number of servers are connected.
 func (s *State) ObserveTooFewServers(
 	now clock.Reading, state redisinfo.Replication, servers int,
 ) (refusal error) {
@@ -163,7 +163,7 @@ func (s *State) ObserveTooFewServers(
 	stop := s.newMissingReplicasError(now, servers-1, servers-1-state.Replicas)
 	isListed := s.listing.ID == state.Identity && s.listing.Servers == servers
 	stop.bySentinels = isListed && !s.isCluster()
-	return stop
+	return s.Refuse(stop)
 }
 
 // ObserveStop takes the INFO of a stopped node. It returns a refusal if that shows the same dataset
