@@ -100,13 +100,14 @@ func (s *scene) admit(f facts) {
 	}
 	if refusal != nil {
 		s.print("refused: %s", brief(refusal))
-	} else if s.undecided != nil {
+	}
+	if a.Mode == dataset.ModeNormal && s.state.PlanMembers(s.now) {
+		s.print("ask the cluster whether the missing servers have left")
+	}
+	if refusal == nil && s.undecided != nil {
 		s.undecided()
 	}
 	s.undecided = nil
-	if s.state.PlanMembers(s.now) {
-		s.print("ask the cluster whether the missing servers have left")
-	}
 }
 
 // prepare does what precedes admit.lua, and prints the script's unusual arguments.
@@ -185,7 +186,10 @@ func (s *scene) vote(f facts) {
 	case id == "":
 		s.print("not sent: the node needs an admission")
 	default:
-		s.judge("vote", seen.Identity, s.state.ObserveVotes(s.now, seen, id), func() error {
+		j := s.state.ObserveVotes(s.now, seen, id)
+		votedEarly := !refused && s.state.HeldKeysWait(seen.Sent) > 0
+		j.Admit = j.Admit || (j.Refusal == nil && votedEarly)
+		s.judge("vote", seen.Identity, j, func() error {
 			s.largestMaxTTL = max(s.largestMaxTTL, reply.MaxTTL)
 			err := s.config.CheckQuarantine(dataset.QuarantineOf(reply), refused)
 			if wait, ok := errors.AsType[*dataset.WaitError](err); ok {
