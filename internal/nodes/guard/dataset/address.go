@@ -96,7 +96,7 @@ func (s *State) checkLeft(id string) Judgment {
 // is none if the node never had a Redis replica, or has no plain address. The next call must follow
 // within untilNext, which is at most 10 s.
 func (s *State) PlanChecks(now clock.Reading, untilNext time.Duration) (address, handshake bool) {
-	if s.off || s.replicas.trusted || !s.world.HasPlainAddress() {
+	if s.off || s.config.TrustReplicas || !s.world.HasPlainAddress() {
 		return false, false
 	}
 	hasMajority := s.replicas.servers > 1 && s.refusal == nil && !s.lacksMajority()
@@ -120,7 +120,7 @@ func (s *State) PlanChecks(now clock.Reading, untilNext time.Duration) (address,
 // node needs no regular check.
 func (s *State) isAddressCheckDue(now clock.Reading, untilNext time.Duration) bool {
 	checkCanEndStop := s.lacksMajority() || s.address.hasLeft(s.address.primaryID)
-	if checkCanEndStop && s.world.Recount().isDue(now) {
+	if checkCanEndStop && s.Recount.isDue(now) {
 		return true
 	}
 	return s.address.hadReplicas && s.address.isDue(now, untilNext)
@@ -179,6 +179,7 @@ func (s *State) leavePrimary(id string, sameProcess bool) Move {
 		move.Warning = warnAddressLeft
 	}
 	s.address.leftID = id
+	s.Recount.reset()
 	if s.address.primaryID == id { // else a request has reached another primary meanwhile
 		s.refusal = refusal
 		s.expectedID = ""

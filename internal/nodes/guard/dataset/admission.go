@@ -78,10 +78,9 @@ type Admission struct {
 
 // An Outcome says what follows from an Admission.
 type Outcome struct {
-	Renew       bool          // nothing was stored; repeat the admission with ModeRenew
-	Refusal     error         // the node is missing Redis replicas
-	MaxTTL      time.Duration // Config.LargestMaxTTL must be at least this from now on
-	HasMajority bool          // the node is admitted, and needs no Recount
+	Renew   bool          // nothing was stored; repeat the admission with ModeRenew
+	Refusal error         // the node is missing Redis replicas
+	MaxTTL  time.Duration // Config.LargestMaxTTL must be at least this from now on
 }
 
 // ObserveAdmission stores an admission. Unless the outcome is Renew or a refusal, votes must come
@@ -112,7 +111,9 @@ func (s *State) ObserveAdmission(now clock.Reading, a Admission) (o Outcome) {
 	}
 	s.expectedID = id
 	s.admittedAt = now.Mono
-	o.HasMajority = !s.lacksMajority()
+	if !s.lacksMajority() {
+		s.Recount.reset()
+	}
 	return o
 }
 
@@ -162,7 +163,7 @@ func (s *State) storeDataset(now clock.Reading, a Admission) {
 		s.unsynced = !a.Origin.durable
 		// The node was a single server, and this server was never promoted.
 		firstReplica := s.lastID != "" && r.servers == 0 && state.PreviousIdentity == ""
-		*r = replicaSet{trusted: r.trusted, votesAt: votesAt, firstReplica: firstReplica}
+		*r = replicaSet{votesAt: votesAt, firstReplica: firstReplica}
 	}
 	// For one dataset, r.votesAt never moves later, because CheckHeldKeys voids all renewals before
 	// that time. Suppose that a primary has voted since 02:00, and that a clock step restarts its

@@ -23,7 +23,6 @@ type scene struct {
 	largestMaxTTL               time.Duration
 	hasSentinels, hasOtherNodes bool
 	server                      redisinfo.ServerInfo
-	recount                     dataset.Recount
 	list                        dataset.Listing // what the sentinels list
 	clusterNodes                string
 	jump                        dataset.Jump
@@ -33,7 +32,6 @@ type scene struct {
 }
 
 func (s *scene) Server() redisinfo.ServerInfo { return s.server }
-func (s *scene) Recount() dataset.Recount     { return s.recount }
 func (s *scene) HasPlainAddress() bool        { return !s.hasSentinels && !s.server.Cluster }
 
 func (s *scene) input(verb string, f facts) {
@@ -96,19 +94,20 @@ func (s *scene) admit(f facts) {
 	} else if refusal = s.prepare(a, f.text("answered-by", seen.Identity)); refusal != nil {
 		refusal = s.state.Refuse(refusal)
 	} else if tooFew {
-		refusal = s.state.Refuse(s.state.ObserveTooFewServers(s.now, a.State, a.Reply.Servers))
+		refusal = s.state.ObserveTooFewServers(s.now, a.State, a.Reply.Servers)
 	} else {
 		refusal = s.store(a)
 	}
 	if refusal != nil {
 		s.print("refused: %s", brief(refusal))
-	} else if s.undecided != nil {
+	}
+	if a.Mode == dataset.ModeNormal && s.state.PlanMembers(s.now) {
+		s.print("ask the cluster whether the missing servers have left")
+	}
+	if refusal == nil && s.undecided != nil {
 		s.undecided()
 	}
 	s.undecided = nil
-	if s.state.PlanMembers(s.now) {
-		s.print("ask the cluster whether the missing servers have left")
-	}
 }
 
 // prepare does what precedes admit.lua, and prints the script's unusual arguments.
@@ -157,9 +156,6 @@ func (s *scene) listedServers(a dataset.Admission, reached string) (servers int,
 func (s *scene) store(a dataset.Admission) (refusal error) {
 	outcome := s.state.ObserveAdmission(s.now, a)
 	s.largestMaxTTL = max(s.largestMaxTTL, outcome.MaxTTL)
-	if outcome.HasMajority {
-		s.recount.Reset()
-	}
 	if outcome.Renew {
 		s.print("not admitted: restart its quarantine")
 	}
@@ -190,7 +186,10 @@ func (s *scene) vote(f facts) {
 	case id == "":
 		s.print("not sent: the node needs an admission")
 	default:
-		s.judge("vote", seen.Identity, s.state.ObserveVotes(s.now, seen, id), func() error {
+		j := s.state.ObserveVotes(s.now, seen, id)
+		votedEarly := !refused && s.state.HeldKeysWait(seen.Sent) > 0
+		j.Admit = j.Admit || (j.Refusal == nil && votedEarly)
+		s.judge("vote", seen.Identity, j, func() error {
 			s.largestMaxTTL = max(s.largestMaxTTL, reply.MaxTTL)
 			err := s.config.CheckQuarantine(dataset.QuarantineOf(reply), refused)
 			if wait, ok := errors.AsType[*dataset.WaitError](err); ok {
@@ -283,18 +282,17 @@ func (s *scene) checkAddress(f facts) {
 	case !check.Recount:
 	case runID != s.server.RunID:
 		failure = dataset.ErrAddressMoved
-	case s.recount.ObserveServer(s.now, s.server, reached):
+	case s.state.Recount.ObserveServer(s.now, s.server, reached):
 		s.print("run recount.lua")
-		s.recount.ObserveReply(s.now, reply)
+		s.state.Recount.ObserveReply(s.now, reply)
 	}
-	s.recount.ObserveCheck(s.now, reply, failure)
+	s.state.Recount.ObserveCheck(s.now, reply, failure)
 	s.move(check.ID, s.state.ObserveAddress(check, reached, runID))
 }
 
 func (s *scene) move(id string, move dataset.Move) {
 	switch {
 	case move.Left:
-		s.recount.Reset()
 		s.print("the address has left %s: disconnect", id)
 	case move.Returned:
 		s.print("the address is back at %s", id)

@@ -22,12 +22,13 @@ type Config struct {
 // nothing.
 type World interface {
 	Server() redisinfo.ServerInfo // from the last full INFO
-	Recount() Recount
 	HasPlainAddress() bool
 }
 
 // A State is what a client knows about the dataset of one node. It is not safe for concurrent use.
 type State struct {
+	Recount Recount // the driver passes it the checks of the address
+
 	config *Config
 	world  World
 
@@ -65,8 +66,7 @@ type State struct {
 
 // New returns the state of a node that has not been contacted.
 func New(config *Config, world World) *State {
-	return &State{config: config, world: world, off: !config.Guard,
-		replicas: replicaSet{trusted: config.TrustReplicas}}
+	return &State{config: config, world: world, off: !config.Guard}
 }
 
 // Seen is what the INFO at the end of a batch has shown.
