@@ -111,8 +111,8 @@ var bidMutants = caughtByBidScenes([]Mutant{
 		Name: "bid: a refusal is not repaired",
 		Rule: "a winner does not keep a bare majority",
 		File: "quorum/bid/result.go",
-		Old:  "if !b.isBrief() {",
-		New:  "if false {",
+		Old:  "if b.isBrief() {",
+		New:  "if true {",
 	},
 	{
 		Name: "bid: own keys are a holder",

@@ -26,7 +26,8 @@ func (b *Bid) hasMajorityVoted() bool {
 // limitMinority starts the wait when a majority has voted. It ends the wait early when the only
 // nodes left were already slow or silent.
 func (b *Bid) limitMinority() {
-	switch w, pending := &b.minority, b.nodesThat(vote.Pending); {
+	w, pending := &b.minority, b.nodesThat(vote.Pending)
+	switch {
 	case w.began == never && b.hasMajorityVoted():
 		b.beginMinorityWait(pending)
 	case w.awaited != 0 && pending != 0 && pending&w.awaited == 0:

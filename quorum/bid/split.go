@@ -19,10 +19,11 @@ type splitVote struct {
 
 // resolveSplit acts on votes that are split.
 func (b *Bid) resolveSplit() Action {
-	switch s, standing := &b.split, vote.Stand(b.votes, b.Token); {
-	case standing == vote.Trails:
+	standing := vote.Stand(b.votes, b.Token)
+	if standing == vote.Trails {
 		return b.giveLastChance()
-	case standing == vote.Leads && s.stepAt == never:
+	}
+	if s := &b.split; standing == vote.Leads && s.stepAt == never {
 		b.probing = false
 		b.scheduleStep(s.resendDelay)
 		s.resendDelay = min(2*s.resendDelay, b.maxResendDelay())
