@@ -78,6 +78,8 @@ func parseAnswer(words []string) (a bid.Answer) {
 			ForRider: duration(words, "by", 0)}
 	case "void":
 		a = bid.Answer{Kind: bid.Failed, Err: err, Void: true}
+	case "too-soon":
+		a = bid.Answer{Kind: bid.Quarantined, Replied: true, Err: err, Void: true}
 	case "timeout":
 		a = bid.Answer{Kind: bid.TimedOut, Err: err, NoEffect: slices.Contains(words, "unsent")}
 	case "down":
