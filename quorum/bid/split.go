@@ -75,3 +75,12 @@ func (b *Bid) giveLastChance() Action {
 	}
 	return Action{Rule: Yield, Verdict: vote.Split}
 }
+
+// maxResendDelay returns the longest time between two requests of a leading contender. It is longer
+// if the other side may be a holder, which will not yield.
+func (b *Bid) maxResendDelay() time.Duration {
+	if state := b.blockers; state != nil && state.recheck > 0 {
+		return max(timing.MaxResendDelay, state.patience/2)
+	}
+	return timing.MaxResendDelay
+}

@@ -49,7 +49,8 @@
 //
 // # Terms
 //
-//   - A dataset is the data of a Redis server between two restarts or flushes.
+//   - A dataset is the data of a Redis server until it is flushed, or its replication ID changes.
+//     A restart and a promotion change the ID, and so does the server's first Redis replica.
 //   - An admission is a run of admit.lua, which records when the dataset may start to vote.
 //   - A quarantine is the time until then.
 //   - A refusal is an error that says why a reachable node does not vote.
