@@ -22,6 +22,9 @@ const (
 	// fewCallers is the number of callers up to which requests to a distant node are sent at once.
 	// Waiting for each other would hardly make their batches fuller.
 	fewCallers = 8
+	// secondBatch is the number of queued requests from which the only node gets a second batch.
+	// With 64 callers on loopback, that saved a tenth of the time; 12 and 32 saved less.
+	secondBatch = 20
 	// maxYields is how often a sender yields before a batch at most. More gained nothing.
 	maxYields = 2
 	// maxSpareCapacity limits the memory that a sender keeps for its next queue and next batch.
@@ -93,6 +96,8 @@ func (s *sender) needsWorker() bool {
 //
 //   - With no batch in flight, a batch is sent as soon as it is due.
 //   - A distant node gets several batches at once. With many callers, the batches are spaced out.
+//   - The only node gets a second batch if many requests wait. Otherwise a near server would be
+//     idle while the client handles its replies. Several nodes keep the client busy anyway.
 //   - One more batch is sent if the newest is unusually slow or all its requests have expired, so
 //     that one lost reply does not delay everything after it.
 func (s *sender) maySend() bool {
@@ -104,6 +109,8 @@ func (s *sender) maySend() bool {
 	case n == 0:
 		return true
 	case max(n+1, len(s.byKey)) <= fewCallers && s.rtt.maxInFlight() > 1:
+		return true
+	case n == 1 && s.needsSecondBatch():
 		return true
 	case n >= maxStuck:
 		return false
@@ -118,6 +125,13 @@ func (s *sender) maySend() bool {
 	}
 	s.wakeBy(newest.sentAt.Add(gap))
 	return false
+}
+
+// needsSecondBatch reports whether many requests wait for the only node, and that node is known to
+// be near. Called with m.mu held.
+func (s *sender) needsSecondBatch() bool {
+	isNear := s.rtt.shortest() > 0 && s.rtt.maxInFlight() == 1
+	return s.m.oneNode && isNear && len(s.queue) >= secondBatch
 }
 
 // nextBatch takes a batch from the queue, or returns nil if none may be sent now. Called with m.mu
@@ -327,9 +341,9 @@ func (r *rtt) isMuchFaster(other *rtt) bool {
 }
 
 // maxInFlight returns how many batches may be in flight at once. A near node gets one, because a
-// second would only make the batches smaller. Each millisecond of round-trip time adds one, so that
-// requests need not wait for the round trip of others. In measurements, one was best on loopback,
-// and sixteen at 20 ms.
+// second would only make the batches smaller; but see needsSecondBatch. Each millisecond of
+// round-trip time adds one, so that requests need not wait for the round trip of others. In
+// measurements, sixteen were best at 20 ms.
 func (r *rtt) maxInFlight() int {
 	return int(min(1+r.shortest()/time.Millisecond, maxBatches))
 }

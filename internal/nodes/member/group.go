@@ -24,6 +24,7 @@ type env struct {
 	created   time.Time       // timestamps count from here
 	stopped   <-chan struct{} // ends background work
 	connected bool            // see HasConnections
+	oneNode   bool            // the group has no other node
 }
 
 // Timestamp converts t to the form in which requests store their deadlines: the time since the
@@ -62,7 +63,8 @@ func NewGroup(nodes []redisnode.Node, settings guard.Settings) *Group {
 		commands.IgnoreOwnMaxTTL()
 	}
 	g := &Group{workers: newWorkers(len(nodes), stopped), env: &env{settings: settings,
-		limits: settings.Limits, commands: commands, created: time.Now(), stopped: stopped}}
+		limits: settings.Limits, commands: commands, created: time.Now(), stopped: stopped,
+		oneNode: len(nodes) == 1}}
 	g.stop = sync.OnceFunc(func() { close(stopped) })
 	g.refusal = func() error { return nil }
 	if first := bits.TrailingZeros64(uint64(^settings.Joining)); first < len(nodes) {
