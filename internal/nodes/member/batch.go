@@ -129,9 +129,13 @@ func (s *sender) maySend() bool {
 
 // needsSecondBatch reports whether many requests wait for the only node, and that node is known to
 // be near. Called with m.mu held.
+//
+// The node must use our own pool, in which a batch waits for the open connection if no new one
+// works. Suppose that the server reaches maxclients at 03:00, and 64 callers come at 03:01. The
+// pool of go-redis would fail the second batch, and that would open the circuit breaker.
 func (s *sender) needsSecondBatch() bool {
 	isNear := s.rtt.shortest() > 0 && s.rtt.maxInFlight() == 1
-	return s.m.oneNode && isNear && len(s.queue) >= secondBatch
+	return s.m.onePool && isNear && len(s.queue) >= secondBatch
 }
 
 // nextBatch takes a batch from the queue, or returns nil if none may be sent now. Called with m.mu

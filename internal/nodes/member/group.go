@@ -24,7 +24,7 @@ type env struct {
 	created   time.Time       // timestamps count from here
 	stopped   <-chan struct{} // ends background work
 	connected bool            // see HasConnections
-	oneNode   bool            // the group has no other node
+	onePool   bool            // the group has one node, and its connections are in our own pool
 }
 
 // Timestamp converts t to the form in which requests store their deadlines: the time since the
@@ -64,7 +64,7 @@ func NewGroup(nodes []redisnode.Node, settings guard.Settings) *Group {
 	}
 	g := &Group{workers: newWorkers(len(nodes), stopped), env: &env{settings: settings,
 		limits: settings.Limits, commands: commands, created: time.Now(), stopped: stopped,
-		oneNode: len(nodes) == 1}}
+		onePool: len(nodes) == 1 && nodes[0].CanAbort()}}
 	g.stop = sync.OnceFunc(func() { close(stopped) })
 	g.refusal = func() error { return nil }
 	if first := bits.TrailingZeros64(uint64(^settings.Joining)); first < len(nodes) {
