@@ -9,6 +9,9 @@ import (
 
 // This file is the direct path: a lone caller sends its request on its own goroutine. Waking a
 // worker and being woken by it costs about as much as a round trip on loopback.
+//
+// That needs our own pool, which can abort a call, and a single node. With several nodes, a caller
+// would wait for a node that the majority does not need.
 
 // Send is Submit for a caller that has nothing to do but wait for the answer. It may block until
 // the Receiver has that answer, r's deadline passes or ctx ends. If r asks for a vote, interrupt
@@ -18,7 +21,7 @@ func (g *Group) Send(ctx context.Context, r *Request) {
 	if !s.add(r) {
 		return
 	}
-	if g.direct && ctx.Err() == nil {
+	if g.onePool && ctx.Err() == nil {
 		if b := s.takeIfAlone(r); b != nil {
 			s.sendDirectly(ctx, b)
 			return
@@ -38,12 +41,6 @@ func (g *Group) interrupt() {
 		}
 		m.mu.Unlock()
 	}
-}
-
-// allowsDirect reports whether callers may send their own requests. With several nodes, a caller
-// would wait for a node that the majority does not need.
-func allowsDirect(nodes []redisnode.Node) bool {
-	return len(nodes) == 1 && nodes[0].CanAbort()
 }
 
 // isAlone reports whether r is the only request to a near node, and the last batch had only one

@@ -44,7 +44,6 @@ type Group struct {
 	*env
 	members []*member
 	guards  *guard.Group
-	direct  bool // see allowsDirect
 
 	stop      func()       // closes stopped
 	refusal   func() error // see ReportRefusal
@@ -76,7 +75,6 @@ func NewGroup(nodes []redisnode.Node, settings guard.Settings) *Group {
 	for i, node := range nodes {
 		g.members = append(g.members, newMember(g, node, i))
 	}
-	g.direct = allowsDirect(nodes)
 	g.preferred.members = g.members
 	g.preferred.choose(len(nodes), g.Quorum(), settings.Joining)
 	return g
