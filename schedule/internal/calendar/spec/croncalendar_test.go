@@ -172,8 +172,9 @@ func checkStartsAround(
 	}
 }
 
-// Replicas of older releases, and schedulers with a Locker, take their times from gocron. A
-// Scheduler keeps all of these times, and adds those that gocron loses at a clock change.
+// Under NewScheduler, replicas of older releases take their times from gocron. The calendar keeps
+// all of these times, and adds those that gocron loses at a clock change. So does a Spec that is
+// rebuilt from gocron's schedule, as that of NewScheduler is.
 func TestCrontabTimesMatchALongRunningGocron(t *testing.T) {
 	t.Parallel()
 	long.Test(t)
@@ -194,10 +195,10 @@ func TestCrontabTimesMatchALongRunningGocron(t *testing.T) {
 				}
 			}
 			bound := Spec{Schedule: gocron.CronJobSchedule{Crontab: text}, Location: zone}
-			got := bound.NextTimes(start, len(want))
-			if len(want) == 0 || !slices.EqualFunc(got, want, time.Time.Equal) {
-				t.Errorf("%q in %s: got %d times, which differ from gocron's %d", text, name, len(got),
-					len(want))
+			got := bound.NextTimes(start, len(ours))
+			if len(want) == 0 || !slices.EqualFunc(got, ours, time.Time.Equal) {
+				t.Errorf("%q in %s: got %d times, which differ from the Scheduler's %d", text, name,
+					len(got), len(ours))
 			}
 		}
 	}
