@@ -14,6 +14,10 @@ import (
 
 func testSmallPool(f *fixture) {
 	f.limit(4) // the default of pgxpool
+	// With three, the jobs below would deadlock only if they happened to overlap.
+	if got := f.store.(*sqlcheckpoint.Store).MaxTransactions(); got > 2 {
+		f.Fatalf("the store runs %d ticks at once, want at most half of the pool", got)
+	}
 	listener, err := f.db.Conn(f.ctx)
 	must(f.T, err)
 	defer listener.Close()
