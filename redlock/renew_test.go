@@ -15,8 +15,8 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
+// This test is not parallel, because it counts the goroutines of the whole process.
 func TestRenewalKeepsLocksWithoutGoroutines(t *testing.T) {
-	t.Parallel()
 	fixture.InBubble(t, 3, func(f *fixture.Fake) {
 		u := f.User(redlock.Config{})
 		f.WarmUp(u)
@@ -30,7 +30,6 @@ func TestRenewalKeepsLocksWithoutGoroutines(t *testing.T) {
 			locks = append(locks, l)
 		}
 		synctest.Wait()
-		// Other tests run concurrently, so check only that there is no goroutine per lock.
 		if now := runtime.NumGoroutine(); now > before+1000 {
 			t.Errorf("%d goroutines for 2000 locks", now-before)
 		}
