@@ -16,8 +16,8 @@ import (
 
 // Version and commit name the last release. A rolling deploy is promised only from there.
 const (
-	Version = "v0.18.0"
-	commit  = "1209e65d"
+	Version = "v0.19.0"
+	commit  = "7236f37b"
 )
 
 // building lets one build run at a time. With an empty cache, concurrent builds would each compile
