@@ -105,7 +105,7 @@ var diagnoses = map[Cause]struct{ headline, remedy string }{
 		"run ACL LOG on the server to see what it denies, and grant the user those permissions; see" +
 			" docs/redis.md#permissions"},
 	ForbiddenInScripts: {"Redis refuses a command in scripts",
-		"allow it, or use a server that does; see docs/redis.md"},
+		"allow it, or use a server that does; see docs/redis.md#managed-redis"},
 	UnknownCommand: {"Redis lacks a command",
 		"check that the address leads to Redis itself, and that no command is renamed"},
 	OutOfMemory: {"Redis is out of memory",

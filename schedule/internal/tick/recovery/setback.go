@@ -25,6 +25,7 @@ func (l *setbackLog) check(blockedUntil, now time.Time) {
 	}
 	l.nextWarning = time.Now().Add(setbackLogInterval)
 	l.logger.Warn("schedule: the nodes' clocks were set back, and ticks that they had passed do not"+
-		" run; restart the replicas, and if this warning returns, follow docs/on-call.md",
+		" run; restart the replicas, and if this warning returns, follow"+
+		" docs/on-call.md#the-nodes-clocks-were-set-back",
 		"until", blockedUntil.UTC().Truncate(time.Second))
 }
