@@ -68,34 +68,20 @@ func TestALeadersBurstDoesNotShortenTheWaitOfALaterTick(t *testing.T) {
 	})
 }
 
-// Each job is due once a minute, and 125 are due in each second. The deploy ends at 1:03.5.
-func TestANewLeaderStartsTheJobsOfABusyProgram(t *testing.T) {
+// The leader runs the 450 ticks of 1:00 at once, and a job of 1:01. Its successor asks until 1:03.6.
+func TestASlowSuccessorRefusesTheRestOfItsBurstAfterALaterMark(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct{ guard, gap time.Duration }{
-		"intervals with spread start times": {schedule.DefaultGuard, 8 * time.Millisecond},
-		"crontabs":                          {schedule.DefaultGuard, 0},
-		"crontabs, with a guard of 1 s":     {time.Second, 0},
-	} {
-		inElection(t, name, func(e *election) {
-			e.opts = options{schedule.WithGuard(c.guard)}
-			leader, standby := e.joinWithoutGocron(), e.joinWithoutGocron()
-			var last func() int
-			for second := range time.Duration(12) {
-				e.sleepUntil(time.Minute + second*time.Second)
-				last = e.askFor(standby, 125, c.gap)
-				if second <= 3 {
-					e.askFor(leader, 1, 0)()
-				}
-				if second == 3 {
-					time.Sleep(500 * time.Millisecond)
-					e.ok(leader.Close())
-				}
-			}
-			if got := last(); got != 125 {
-				e.Errorf("%d of the 125 ticks of 1:11 have run", got)
-			}
-		})
-	}
+	inElection(t, "with a warning", func(e *election) {
+		leader, standby := e.joinWithoutGocron(), e.joinWithoutGocron()
+		e.sleepUntil(time.Minute)
+		wait := e.askFor(standby, 450, 8*time.Millisecond)
+		e.askFor(leader, 1, 0)()
+		e.sleepUntil(61 * time.Second)
+		e.askFor(leader, 1, 0)()
+		e.ok(leader.Close())
+		e.runs.Add(int32(wait()))
+		e.want(0, "tick may not have run")
+	})
 }
 
 // askAlways asks for each of 140 jobs once a second, from 1:00 until the given time.

@@ -3,6 +3,7 @@ package elector_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -75,6 +76,81 @@ func TestACallThatHasAlreadyEndedLeavesTheTickToTheNextLeader(t *testing.T) {
 		e.sleepUntil(100 * time.Second)
 		if got := e.runs.Load(); got != 1 {
 			e.Errorf("got %d runs, want 1; log: %q", got, e.log.Lines("level=WARN"))
+		}
+	})
+}
+
+// Two of three nodes are silent for 14 s, which ends the lease.
+func TestATickStartsAfterAnOutageWhoseNodesReturnOneByOne(t *testing.T) {
+	t.Parallel()
+	for _, apart := range []time.Duration{100 * time.Millisecond, 600 * time.Millisecond, time.Minute} {
+		for before := 700 * time.Millisecond; before < 7*time.Second; before += 2 * time.Second {
+			inElection(t, fmt.Sprint(apart, " apart, from ", before, " before"), func(e *election) {
+				e.crontab("0 1 0 * * *")
+				e.join()
+				e.join()
+				e.sleepUntil(time.Minute - before)
+				e.nodes.Node(0).Cut()
+				e.nodes.Node(1).Cut()
+				time.Sleep(14 * time.Second)
+				e.nodes.Node(0).Heal()
+				time.Sleep(apart)
+				e.nodes.Node(1).Heal()
+				e.sleepUntil(3 * time.Minute)
+				e.want(1, "tick started late")
+			})
+		}
+	}
+}
+
+// The leader is cut off until about the end of its lease. Its keys last a little longer.
+func TestNodesThatReturnAtTheEndOfTheLeaseCostNoTick(t *testing.T) {
+	t.Parallel()
+	for after := 4 * time.Second; after < 9*time.Second; after += 400 * time.Millisecond {
+		inElection(t, after.String(), func(e *election) {
+			leader, _ := e.join(), e.join()
+			e.sleepUntil(59500 * time.Millisecond)
+			e.cut(leader)
+			e.sleepUntil(time.Minute + after)
+			e.heal()
+			e.sleepUntil(100 * time.Second)
+			e.want(1, "connected")
+		})
+	}
+}
+
+// The nodes store the first mark of a term, and fall silent for 14 s before their replies arrive.
+func TestAMarkThatWasStoredButNotConfirmedIsReported(t *testing.T) {
+	t.Parallel()
+	inElection(t, "on the only replica", func(e *election) {
+		const roundTrip = 100 * time.Millisecond
+		only := e.join()
+		e.delay(roundTrip)
+		e.sleepUntil(time.Minute + 9*roundTrip/10)
+		for _, n := range e.nodes.Nodes() {
+			n.LoseReplies(1)
+		}
+		e.sleepUntil(time.Minute + 7*roundTrip/4)
+		e.cut(only)
+		time.Sleep(14 * time.Second)
+		e.heal()
+		e.sleepUntil(100 * time.Second)
+		e.want(0, "tick may not have run")
+	})
+}
+
+func TestOnlyTheFirstTickOfABurstNeedsTwoRoundTrips(t *testing.T) {
+	t.Parallel()
+	inElection(t, "within the guard", func(e *election) {
+		const roundTrip = 30 * time.Millisecond
+		leader := e.joinWithoutGocron()
+		e.delay(roundTrip)
+		for i, want := range []time.Duration{2 * roundTrip, roundTrip, roundTrip} {
+			began := time.Now()
+			e.ok(leader.IsLeader(context.Background()))
+			if got := time.Since(began); got != want {
+				e.Errorf("tick %d took %v, want %v", i, got, want)
+			}
 		}
 	})
 }

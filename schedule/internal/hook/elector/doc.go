@@ -1,9 +1,9 @@
 // Package elector answers one question: does this replica lead, so that it may run a tick?
 //
 // It implements schedule.Elector, which documents the behavior. A campaign holds the lease in the
-// background. At each tick, [Elector.IsLeader] has a majority confirm the lease and store the time.
-// Package takeover decides the calls that wait for a leader, and when to warn of an idle one. A
-// leader that was never used gives way to a standby whose job is due; see handOver.
+// background. At each tick, [Elector.IsLeader] has a majority confirm the lease, and then store the
+// time. Package takeover decides the calls that wait for a leader, and when to warn of an idle one.
+// A leader that was never used gives way to a standby whose job is due; see handOver.
 //
 // There is no leader for two round trips after Resign or Close, and until the lease expires after a
 // crash. The next leader then starts nothing until its own clock is more than the guard past what

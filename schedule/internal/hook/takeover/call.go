@@ -33,7 +33,6 @@ type Call struct {
 	oldest     time.Duration // the tick was not due before
 	likely     time.Duration // the same, by the weaker rules for a leader's call
 	latest     time.Duration // the tick was not due after
-	burst      time.Duration // the second in which its burst began, or 0
 	term       string        // the term in which the call needs no proof, if any
 	mayWait    bool
 	waited     bool // it has got the verdict Wait
@@ -164,22 +163,15 @@ func (t *Tracker) endBurst(j *job) {
 //
 // Suppose that 1,000 crontabs are due at 03:00:00, and that a standby needs until 03:00:02 to ask
 // for them. If the leader has crashed at 02:59:59, the last calls must wait like the first, or
-// their ticks are lost.
+// their ticks are lost. If the leader has run them all, and resigns at 03:00:01, its slow successor
+// must refuse the rest. The price is that a program which starts 125 different jobs in each second
+// looks like one burst. Its new leader refuses them all, until a job is due again.
 func (c *Call) joinBurst(began clock.Reading) {
-	c.burst = began.Wall.Truncate(time.Second)
-	c.oldest = min(c.oldest, c.burst)
+	second := began.Wall.Truncate(time.Second)
+	c.oldest = min(c.oldest, second)
+	c.likely = min(c.likely, second)
 	c.due = began
 	c.mayWait = true
-}
-
-// repeatsBurst reports whether the last mark of another leader is from the call's burst.
-//
-// Suppose that the leader runs 1,000 crontabs at 03:00:00, and resigns at 03:00:01. Its slow
-// successor is still asking for them, and must refuse the rest. A later mark is no such sign: a
-// program that starts 125 different jobs in each second looks like one burst, and its new leader
-// would refuse them all until a job is due again.
-func (c *Call) repeatsBurst(marked time.Duration) bool {
-	return c.burst != 0 && marked.Truncate(time.Second) == c.burst
 }
 
 // emptyBacklog returns the end of a backlog without calls.

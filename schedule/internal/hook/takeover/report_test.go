@@ -5,30 +5,33 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/quorumlock/quorumlock/internal/clock"
 )
 
-// The leader has crashed, and the third node has restarted empty, 3 s after the tick.
-func TestAStandbyWarnsOfATickWhoseMarkItSeesOnlyOnAMinority(t *testing.T) {
+// The standby hears the nodes again 14 s after the tick.
+func TestAMarkShowsARunOnlyWhileItsAuthorLeads(t *testing.T) {
 	t.Parallel()
-	const old, tick, now = time.Hour, 3 * time.Hour, 3*time.Hour + 3*time.Second
-	at := func(d time.Duration) clock.Reading { return clock.Reading{Wall: d, Mono: d} }
-	marked, restarted := Node{Since: old, Mark: tick, By: "leader"}, Node{Since: now}
 	for name, c := range map[string]struct {
-		second   Node
-		warnings int
-	}{"on one node": {Node{Since: old}, 1}, "on two nodes": {marked, 0}} {
-		standby := NewTracker(3, 500*time.Millisecond, 30*time.Second, at(tick))
-		call, _ := standby.Begin("job", at(tick))
-		first := standby.Check(call)
-		standby.Observe(at(now), "", 0)
-		standby.Learn([]Node{marked, c.second, restarted}, "")
-		last := standby.Check(call)
-		standby.End(call, last, errors.New("refused"))
-		if got := standby.Reports(); first != Wait || last != Marked || len(got) != c.warnings {
-			t.Errorf("%s: got the verdicts %v and %v, and the warnings %+v; want Wait, Marked and %d",
-				name, first, last, got, c.warnings)
+		holder, by string
+		warnings   int
+	}{
+		"the author leads":                 {"other", "other", 0},
+		"no replica leads":                 {"", "other", 1},
+		"another replica leads":            {"third", "other", 1},
+		"the keys of a lost lease persist": {"term", "term", 1},
+	} {
+		r := newReplica()
+		r.Observe(r.now, "term", 10*s)
+		r.Learn([]Node{{Holder: "term", Since: s}}, "term")
+		r.Observe(r.now, "", 0)
+		call := r.ask("job")
+		r.Check(call)
+		r.pass(14 * s)
+		r.Learn([]Node{{Holder: c.holder, By: c.by, Mark: tick, Asked: tick, Since: s}}, "")
+		verdict := r.Check(call)
+		r.End(call, verdict, errors.New("no"))
+		if got := r.Reports(); verdict != Marked || len(got) != c.warnings {
+			t.Errorf("%s: got the verdict %v and the warnings %+v, want Marked and %d",
+				name, verdict, got, c.warnings)
 		}
 	}
 }
@@ -62,28 +65,6 @@ func TestANewLeaderWarnsOfTheTicksThatItsWaitAsAStandbyHasDropped(t *testing.T) 
 		}
 		if got := r.Reports(); !slices.Equal(got, want) {
 			t.Errorf("last mark at %v: got the warnings %+v, want %+v", lastMark-tick, got, want)
-		}
-	}
-}
-
-// The leader has reached two of five nodes, and crashed. A third node has restarted empty, so it
-// may have had the mark too. The other four still show that leader's lease.
-func TestAStandbyWarnsIfOnlyALossOfDataMakesAMarkARun(t *testing.T) {
-	t.Parallel()
-	for restart, warnings := range map[time.Duration]int{tick + 2*s: 1, tick - 2*s: 0} {
-		r := replica{NewTracker(5, guard, 30*s, clock.Reading{Wall: tick})}
-		plain := Node{Holder: "old", Since: s}
-		marked := Node{Holder: "old", Since: s, By: "old", Mark: tick, Asked: tick}
-		c := r.ask("job")
-		r.Check(c)
-		r.Learn([]Node{plain, plain, plain}, "")
-		r.pass(2500 * ms)
-		r.Learn([]Node{marked, marked, plain, plain, {Since: restart}}, "")
-		verdict := r.Check(c)
-		r.End(c, verdict, errors.New("no"))
-		if got := r.Reports(); verdict != Marked || len(got) != warnings {
-			t.Errorf("restart at %v: got the verdict %v and the warnings %+v, want Marked and %d",
-				restart-tick, verdict, got, warnings)
 		}
 	}
 }

@@ -95,8 +95,6 @@ func (t *Tracker) Check(c *Call) Verdict {
 			return Wait
 		case c.likely <= t.marks.marked: // the tick was queued here, or that leader's clock is ahead
 			return Marked
-		case c.repeatsBurst(t.marks.marked):
-			return Marked
 		}
 		return Usual
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
 	"github.com/quorumlock/quorumlock/internal/nodes/nodelist"
 	"github.com/quorumlock/quorumlock/internal/nodes/timing"
+	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
@@ -237,7 +238,7 @@ func TestCommitAndConfirmEndWithTheirContext(t *testing.T) {
 		if ok || err != context.DeadlineExceeded {
 			t.Errorf("commit: %v, %v", ok, err)
 		}
-		if got := f.ConfirmLease(ctx, out.Hold, 1, time.Second); got.Err == nil {
+		if got := f.ConfirmLease(ctx, out.Hold, command.Mark{}); got.Err == nil {
 			t.Errorf("confirm: %+v", got)
 		}
 		f.group.Stop()
@@ -245,7 +246,7 @@ func TestCommitAndConfirmEndWithTheirContext(t *testing.T) {
 			State: "run"}, out.Voters); err != member.ErrStopped {
 			t.Errorf("commit of a stopped engine: %v", err)
 		}
-		if got := f.ConfirmLease(context.Background(), out.Hold, 1, time.Second); got.Err == nil {
+		if got := f.ConfirmLease(context.Background(), out.Hold, command.Mark{}); got.Err == nil {
 			t.Errorf("confirm of a stopped engine: %+v", got)
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
+	"github.com/quorumlock/quorumlock/internal/protocol/command"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -90,7 +91,8 @@ var proofs = []proof{
 	{"confirm lease", heldKey, func(s *trial) bool {
 		won := s.win(trialClaim())
 		s.dependOnDoubt()
-		got := s.engine.ConfirmLease(s.Context(), won.Hold, time.Now().UnixMilli(), time.Second)
+		got := s.engine.ConfirmLease(s.Context(), won.Hold,
+			command.Mark{Reading: time.Now().UnixMilli(), Guard: time.Second})
 		return got.Verdict == vote.HoldKept
 	}},
 	{"commit", heldKey, func(s *trial) bool {

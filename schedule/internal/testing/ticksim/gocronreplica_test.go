@@ -55,7 +55,6 @@ type replicaHistory struct {
 	started, ended time.Duration      // gocron's first Start; a crash, Shutdown or Close
 	pauses         [][2]time.Duration // from StopJobs to Start
 	halts          []time.Duration    // freezes, cuts, and calls of Shutdown and StopJobs
-	returns        []time.Duration    // the ends of silences of its nodes
 	leaves         []time.Duration    // a crash, losses of the lease, and calls of Close and Resign
 }
 

@@ -106,13 +106,7 @@ func (h *happening) silence(nodes []int, replicas []*gocronReplica) {
 	for _, r := range replicas {
 		r.cut(nodes, h.lasts)
 	}
-	replicas = slices.Clone(replicas)
-	h.waits.Go(func() {
-		time.Sleep(h.lasts)
-		for _, r := range replicas {
-			r.note(&r.history.returns)
-		}
-	})
+	h.waits.Go(func() { time.Sleep(h.lasts) })
 }
 
 // wipe restarts nodes without their data. Unequal clocks would then allow a repeat.

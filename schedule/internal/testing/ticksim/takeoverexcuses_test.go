@@ -3,8 +3,6 @@ package ticksim
 import (
 	"slices"
 	"time"
-
-	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // This file has all that TestTakeover excuses. Each excuse function returns its reason, or "".
@@ -52,8 +50,6 @@ func (c *takeoverChecker) excuseCost(tick gocronTick) string {
 	switch {
 	case c.wasQueuedOnStandby(tick), c.wasDroppedOnStandby(tick):
 		return "it was queued or dropped on a standby, behind a call that waited in vain"
-	case c.wasConfirmedTooLate(tick):
-		return "the nodes confirmed it just after its leader's lease had ended"
 	case c.metFormerLeader(tick):
 		return "the standby had run the job's previous tick as the leader"
 	}
@@ -135,20 +131,6 @@ func (c *takeoverChecker) wasPassedByANewLeader(tick gocronTick) bool {
 		wasEarlier := func(call *gocronCall) bool { return call.asked+confirmTime < run.asked }
 		startedLater := run.by.history.started > tick.at-run.by.skew
 		return startedLater && !slices.ContainsFunc(calls, wasEarlier)
-	})
-}
-
-// wasConfirmedTooLate reports whether the nodes returned to a leader's call for the tick after its
-// lease had ended, but within the allowance for drift. They still have its key then, so they store
-// the mark with which that leader may no longer start the tick.
-func (c *takeoverChecker) wasConfirmedTooLate(tick gocronTick) bool {
-	const drift = redlock.DefaultTTL * 16 / 100
-	return slices.ContainsFunc(c.callsOf[tick], func(call *gocronCall) bool {
-		history := &call.by.history
-		return call.led && slices.ContainsFunc(history.leaves, func(lost time.Duration) bool {
-			duringCall := call.asked <= lost && lost <= call.answered
-			return duringCall && anyWithin(history.returns, lost, lost+drift)
-		})
 	})
 }
 
