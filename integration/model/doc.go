@@ -2,12 +2,13 @@
 // holds a table of checks. Each check explores every run of a small model of the protocol, within
 // bounds: all message orders, all crashes and all restarts.
 //
-// There are nine models, each for one guarantee:
+// There are ten models, each for one guarantee:
 //
 //	exclusion   there are never two valid holders
 //	fencing     each holder gets a larger fencing token than the previous holder
 //	guard       a node that lost a lock does not vote for another client while the lock may be valid
 //	late        a tick whose Grace has passed is run or reported, once
+//	leader      under an Elector, a tick starts at most once, and an outage leaves no mark
 //	lists       while the list of nodes changes, no client overlooks a lock, a tick or a pause
 //	replicas    a node with Redis replicas does not vote twice after a failover
 //	request     Trigger and Rerun cause at most one run, and their answers are true
@@ -47,7 +48,7 @@
 //   - more than two restarts
 //   - snapshots of tick records
 //   - Pause and Cancel, and the run lock and pruned ticks in request
-//   - the Elector
+//   - the Elector's guard, and how it tells for which tick gocron asks
 //
 // The models also simplify:
 //

@@ -85,6 +85,6 @@ func Outcome(r search.Report) string {
 // the row that enables all rules.
 func Table() []Row {
 	return slices.Concat(exclusionRows(), fencingRows(), guardRows(), lateRows(), retryRows(),
-		waitRows(), listsRows(), replicasRows(), minReplicasRows(), clusterRows(), recountRows(),
-		lossRows(), addressRows(), mistakeRows(), requestRows(), tickRows(), voteRows())
+		waitRows(), leaderRows(), listsRows(), replicasRows(), minReplicasRows(), clusterRows(),
+		recountRows(), lossRows(), addressRows(), mistakeRows(), requestRows(), tickRows(), voteRows())
 }
