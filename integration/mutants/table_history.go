@@ -40,4 +40,13 @@ var historyMutants = []Mutant{
 		Package: "./integration",
 		Run:     "^TestScenariosHaveLegalHistories$/^repair_race$",
 	},
+	{
+		Name:    "history: all jobs are pruned in one burst",
+		Rule:    "jobs that began together are pruned at different ticks",
+		File:    "internal/jobs/jobscript/commit.lua",
+		Old:     "drop(hash, job[2], ARGV[5], fencing)",
+		New:     "drop(hash, job[2], ARGV[5])",
+		Package: "./internal/testing/nodetest",
+		Run:     "^TestJobsThatBeganTogetherArePrunedAtDifferentTicks$",
+	},
 }

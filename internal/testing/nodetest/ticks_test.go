@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
+	"github.com/quorumlock/quorumlock/internal/protocol/script"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 )
 
@@ -103,9 +105,10 @@ func TestSmokeRedisReturnsEveryStoredTick(t *testing.T) {
 	wantEveryStoredTick(newFixture(t, startRedis(t)(t)))
 }
 
-// wantEveryStoredTick reads histories around the 128 ticks that fit into one command.
+// wantEveryStoredTick reads histories around the 128 ticks that fit into one command. The reply
+// for the largest has more strings than the Lua of miniredis can join at once.
 func wantEveryStoredTick(f *fixture) {
-	for _, count := range []int{0, 1, 128, 129, long.Size(257, 2)} {
+	for _, count := range []int{0, 1, 128, 129, long.Size(513, 2)} {
 		whole, brief := variedTicks(count)
 		f.Data.SetHash(f.keys.Hash, fieldsOf(whole), week)
 		for further, want := range map[string][]jobscript.Tick{"": whole,
@@ -129,5 +132,26 @@ func TestABriefHistoryHasAnEighthOfTheBytes(t *testing.T) {
 	whole := len(f.text(ticksWith(f.keys, len(ticks), "results")))
 	if got := len(f.text(ticksWith(f.keys, len(ticks), "brief"))); got > whole/8 {
 		t.Errorf("got %d bytes, want at most an eighth of %d", got, whole)
+	}
+}
+
+func TestJobsThatBeganTogetherArePrunedAtDifferentTicks(t *testing.T) {
+	t.Parallel()
+	const jobs, owner = 6, "ql1:me/1"
+	node, firstPruned := fakenode.New("fake"), map[int64]int{}
+	for job := range uint64(jobs) {
+		f := newFixture(t, Subject{Node: node, Data: node})
+		f.Data.Set(f.keys.Lock, owner, time.Hour)
+		for tick := int64(1); tick <= 30; tick++ {
+			commit := Commit(f.keys, owner, 1000*tick, longToken+job, time.Second, week)
+			f.parsed(commit, jobscript.ParseCommit, script.Done)
+			if _, pruned := f.Data.HGet(f.keys.Hash, "low"); pruned {
+				firstPruned[tick]++
+				break
+			}
+		}
+	}
+	if len(firstPruned) < 3 {
+		t.Errorf("got these numbers of pruned jobs by tick: %v, want three ticks", firstPruned)
 	}
 }

@@ -35,9 +35,7 @@ func Build(tb testing.TB, files ...string) (binary string) {
 // BuildIn is like Build, with the go.mod in the given directory of the release.
 func BuildIn(tb testing.TB, module string, files ...string) (binary string) {
 	tb.Helper()
-	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		missing.Skip(tb, fmt.Sprintf("needs git and a clone that has commit %s: %v", commit, err))
-	}
+	requireCommit(tb)
 	dir := tb.TempDir()
 	root := run(tb, ".", "git", "rev-parse", "--show-toplevel")
 	run(tb, root, "git", "-c", "core.autocrlf=false", "archive",
@@ -52,6 +50,21 @@ func BuildIn(tb testing.TB, module string, files ...string) (binary string) {
 	// With -trimpath, the build cache is reused although the directory differs each time.
 	run(tb, dir, "env", "GOWORK=off", "go", "build", "-trimpath", "-o", "binary", "./program")
 	return filepath.Join(dir, "binary")
+}
+
+// ReadFile returns the text that a file had in the release, without the space around it. Its path
+// is relative to the test's directory. ReadFile skips the test as Build does.
+func ReadFile(tb testing.TB, path string) string {
+	tb.Helper()
+	requireCommit(tb)
+	return run(tb, ".", "git", "show", commit+":./"+filepath.ToSlash(path))
+}
+
+func requireCommit(tb testing.TB) {
+	tb.Helper()
+	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
+		missing.Skip(tb, fmt.Sprintf("needs git and a clone that has commit %s: %v", commit, err))
+	}
 }
 
 // copyFiles creates dir and copies the files into it.
