@@ -17,16 +17,16 @@ func TestSuitesPrintTheirTables(t *testing.T) {
 	t.Parallel()
 	redisproc.Require(t)
 	libs := peers.All()
-	const moment = 20 * time.Millisecond
+	const moment, idleCPU = 20 * time.Millisecond, "away|occasional|5 nodes|fsync"
 	for suite, tc := range map[string]struct {
 		run  run
 		want string
 	}{
-		"locks":    {run{rounds: 2, duration: moment}, "1 node, fsync, 64 callers bare scripts"},
+		"locks":    {run{rounds: 2, duration: moment, only: idleCPU}, "fsync, 64 callers bare scripts"},
 		"handoff":  {run{rounds: 1, duration: moment, only: "1+1"}, "1+1, 1-20 ms bsm/redislock"},
 		"hot":      {run{duration: moment, only: " 100/s"}, "TryLock, 100/s quorumlock 2 "},
 		"election": {run{rounds: 5, policy: "volatile-lru"}, "20 quorumlock 0 0"},
-		"burst":    {run{rounds: 1, jobs: 3, only: "1 ms"}, "3 jobs, 1 ms Scheduler 3"},
+		"burst":    {run{rounds: 1, jobs: 3, only: "1 ms"}, "3 jobs, 1 ms Scheduler "},
 		"growth":   {run{jobs: 1, only: "lists"}, "Client.Lists, beside n clients 1"},
 		"idle":     {run{duration: moment}, "service, with scrapes and RepeatUnfinished"},
 	} {
@@ -43,10 +43,23 @@ func TestSuitesPrintTheirTables(t *testing.T) {
 	}
 }
 
+// This test is not parallel, because its goroutines would starve the other tests.
+func TestOneBusyCaseIsSelected(t *testing.T) {
+	redisproc.Require(t)
+	var out strings.Builder
+	r := run{rounds: 1, duration: time.Millisecond, only: "busy, 1 caller",
+		onlyLibraries: "redsync$", libraries: peers.All()}
+	err := r.measure(t.Context(), "locks", &out, io.Discard)
+	if got := strings.Count(out.String(), "\n1 node"); err != nil || got != 2 {
+		t.Errorf("got %v and\n%s\nwant the rows of quorumlock and redsync", err, &out)
+	}
+}
+
 func TestBadFlagsAreNamed(t *testing.T) {
 	t.Parallel()
 	for want, err := range map[string]error{
 		`unknown suite "lock": use locks`: new(run).measure(t.Context(), "lock", nil, nil),
+		"-for must be whole seconds":      (&run{duration: 7 * time.Second}).checkBurstInterval(),
 		"must not be negative":            (&run{jobs: -1}).measure(t.Context(), "burst", nil, nil),
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {

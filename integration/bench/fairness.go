@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -75,7 +74,7 @@ func fairness(ctx context.Context, r *run) (report.Table, error) {
 		},
 	}
 	for _, c := range fairnessCases {
-		if !strings.Contains(c.String(), r.only) {
+		if !selects(r.only, c.String()) {
 			continue
 		}
 		if err := c.measure(ctx, r, &t, d); err != nil {

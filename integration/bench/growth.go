@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
 )
@@ -51,7 +50,7 @@ func growth(ctx context.Context, r *run) (report.Table, error) {
 			{Name: "Go ms", Help: "CPU time of the replicas and of the command."}, {Name: "ratio"}},
 	}
 	for _, scene := range slices.Concat(lockScenes, tickScenes, operatorScenes) {
-		if !strings.Contains(scene.name, r.only) {
+		if !selects(r.only, scene.name) {
 			continue
 		}
 		n := cmp.Or(r.jobs, scene.size)

@@ -61,7 +61,7 @@ func (g *growthRig) tickAt(due time.Time, replicas ...addFunc) error {
 	select {
 	case <-runs.complete:
 		return checkRepeats(runs.summary().repeated)
-	case <-time.After(time.Until(due) + burstGrace):
+	case <-time.After(time.Until(due) + keyspace.MaxDefaultGrace):
 		return fmt.Errorf("%d jobs did not start: use a quieter machine", runs.summary().missing)
 	case <-g.ctx.Done():
 		return g.ctx.Err()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -70,7 +69,7 @@ func hotName(ctx context.Context, r *run) (report.Table, error) {
 		},
 	}
 	for _, c := range hotCases {
-		if !strings.Contains(c.String(), r.only) {
+		if !selects(r.only, c.String()) {
 			continue
 		}
 		for _, lib := range r.libraries[:2] { // quorumlock and redsync

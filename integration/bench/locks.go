@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/quorumlock/quorumlock/integration/bench/internal/peers"
 	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
 	"github.com/quorumlock/quorumlock/integration/internal/sleep"
+	"github.com/quorumlock/quorumlock/internal/testing/delay"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
@@ -26,6 +26,9 @@ type lockCase struct {
 	callers int
 	pause   time.Duration // of the only caller after each unlock; not counted
 	names   naming
+
+	roundTrip time.Duration // added to that of loopback
+	busy      bool          // other goroutines keep all processors busy
 }
 
 // A naming says which names a caller locks.
@@ -44,6 +47,32 @@ const occasional = 100 * time.Millisecond
 // noise. Many callers need a longer turn to reach their steady state.
 const loneTurn = 50 * time.Millisecond
 
+// lockCases returns the cases of the suite. five has default settings, and durable has fsync.
+func lockCases(five, durable redisproc.Nodes) []lockCase {
+	one, three := five[:1], five[:3]
+	const apart, away = 5 * time.Millisecond, time.Millisecond
+	return []lockCase{
+		{label: "1 node, 1 ms away, 1 caller", nodes: one, callers: 1, roundTrip: away},
+		{label: "1 node, 1 ms away, 64 callers", nodes: one, callers: 64, roundTrip: away},
+		{label: "3 nodes, 1 ms away, 1 caller", nodes: three, callers: 1, roundTrip: away},
+		{label: "3 nodes, 1 ms away, 64 callers", nodes: three, callers: 64, roundTrip: away},
+		{label: "1 node, busy, 1 caller", nodes: one, callers: 1, busy: true},
+		{label: "1 node, busy, 8 callers", nodes: one, callers: 8, busy: true},
+		{label: "3 nodes, busy, 8 callers", nodes: three, callers: 8, busy: true},
+		{label: "1 node, occasional", nodes: one, callers: 1, pause: occasional, names: newNames},
+		{label: "3 nodes, 1 caller, 5 ms apart", nodes: three, callers: 1, pause: apart},
+		{label: "5 nodes, 1 caller, 5 ms apart", nodes: five, callers: 1, pause: apart},
+		{label: "5 nodes, 1 caller", nodes: five, callers: 1},
+		{label: "5 nodes, 64 callers", nodes: five, callers: 64},
+		{label: "5 nodes, 64 callers, new names", nodes: five, callers: 64, names: newNames},
+		{label: "5 nodes, 512 callers", nodes: five, callers: 512},
+		{label: "1 node, 1 caller", nodes: one, callers: 1},
+		{label: "1 node, 64 callers", nodes: one, callers: 64},
+		{label: "1 node, fsync, 1 caller", nodes: durable, callers: 1},
+		{label: "1 node, fsync, 64 callers", nodes: durable, callers: 64},
+	}
+}
+
 // locks is the suite of that name.
 func locks(ctx context.Context, r *run) (t report.Table, err error) {
 	r.rounds, r.duration = cmp.Or(r.rounds, 5), cmp.Or(r.duration, 700*time.Millisecond)
@@ -56,7 +85,12 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 			" \"same commands\" sends quorumlock's commands to all nodes without a library."+
 			" \"bare scripts\" asks only a majority, without the restart guard. With"+
 			" \"fsync\", the node has appendfsync always. An occasional lock has a new name, and"+
-			" follows %v of idleness.", r.duration, r.rounds, loneTurn, occasional),
+			" follows %v of idleness. \"1 ms away\" adds that round trip in a dialer, so all"+
+			" libraries get go-redis clients. These have a connection for each caller, except"+
+			" for \"own client\" and \"default pool\". In a \"busy\" case, %d goroutines for each"+
+			" processor compute without a pause, a dialer makes each reply wait for a processor as"+
+			" on a network, and the time is that of the median operation.",
+			r.duration, r.rounds, loneTurn, occasional, busyPerProcessor),
 	}
 	durable, err := r.startNodes(ctx, 1,
 		redisproc.WithConfig("appendonly yes", "appendfsync always"))
@@ -64,31 +98,19 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 		return t, err
 	}
 	defer func() { err = errors.Join(err, durable.Close()) }()
-	for _, c := range []lockCase{
-		{"1 node, occasional", r.nodes[:1], 1, occasional, newNames},
-		{"3 nodes, 1 caller, 5 ms apart", r.nodes[:3], 1, 5 * time.Millisecond, oneName},
-		{"5 nodes, 1 caller, 5 ms apart", r.nodes, 1, 5 * time.Millisecond, oneName},
-		{"5 nodes, 1 caller", r.nodes, 1, 0, oneName},
-		{"5 nodes, 64 callers", r.nodes, 64, 0, oneName},
-		{"5 nodes, 64 callers, new names", r.nodes, 64, 0, newNames},
-		{"5 nodes, 512 callers", r.nodes, 512, 0, oneName},
-		{"1 node, 1 caller", r.nodes[:1], 1, 0, oneName},
-		{"1 node, 64 callers", r.nodes[:1], 64, 0, oneName},
-		{"1 node, fsync, 1 caller", durable, 1, 0, oneName},
-		{"1 node, fsync, 64 callers", durable, 64, 0, oneName},
-	} {
-		if !strings.Contains(c.label, r.only) {
+	for _, c := range lockCases(r.nodes, durable) {
+		if !selects(r.only, c.label) {
 			continue
 		}
 		turns := *r
-		if c.callers == 1 {
+		if c.callers == 1 && !c.busy {
 			turns.duration = min(r.duration, max(loneTurn, c.pause))
 			turns.rounds *= int(r.duration / turns.duration)
 		}
 		if c.pause == occasional { // single locks vary so much that a median needs about 100
 			turns.rounds *= 3
 		}
-		all, err := c.open(ctx, r.libraries)
+		all, err := c.open(ctx, c.libraries(r))
 		if err == nil {
 			err = turns.takeTurns(ctx, &t, c.label, c.nodes, all)
 		}
@@ -99,14 +121,30 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 	return t, nil
 }
 
-// open returns the libraries and the baselines. The caller closes them, even after an error.
-func (c lockCase) open(ctx context.Context, libs []peers.Library) (all []contestant, err error) {
-	libs = slices.Insert(slices.Clone(libs), 1, peers.OwnClient())
-	if len(c.nodes) == 1 {
-		libs = append(libs, peers.Redislock())
+// libraries returns quorumlock, and then the selected ones of the other libraries and baselines.
+func (c lockCase) libraries(r *run) []peers.Library {
+	others := append([]peers.Library{peers.OwnClient()}, r.libraries[1:]...)
+	if c.roundTrip > 0 {
+		others = append(others, peers.RedsyncOnDefaultPool())
 	}
-	for _, lib := range append(libs, bare.SameCommands(), bare.Scripts()) {
-		client, err := lib.Open(ctx, c.nodes.Addrs(), nil)
+	if len(c.nodes) == 1 {
+		others = append(others, peers.Redislock())
+	}
+	others = slices.DeleteFunc(append(others, bare.SameCommands(), bare.Scripts()),
+		func(lib peers.Library) bool { return !selects(r.onlyLibraries, lib.Name) })
+	return slices.Insert(others, 0, r.libraries[0])
+}
+
+// open opens the libraries. The caller closes them, even after an error.
+func (c lockCase) open(ctx context.Context, libs []peers.Library) (all []contestant, err error) {
+	var dial peers.Dialer
+	if c.roundTrip > 0 {
+		dial = delay.New(c.roundTrip/2, c.roundTrip/2, delaySeed).Dial
+	} else if c.busy {
+		dial = dialYielding
+	}
+	for _, lib := range libs {
+		client, err := lib.Open(ctx, c.nodes.Addrs(), dial)
 		if err != nil {
 			return all, err
 		}
@@ -136,6 +174,9 @@ func (c lockCase) loop(
 ) tally {
 	if c.pause == occasional {
 		return lockAfterPause(ctx, client, lib.Key(c.label, time.Now().UnixNano()))
+	}
+	if c.busy {
+		return c.loopWhileBusy(ctx, lib, client, d)
 	}
 	var pairs, failed, paused atomic.Int64
 	var callers sync.WaitGroup

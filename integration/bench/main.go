@@ -15,6 +15,8 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -52,7 +54,7 @@ const (
 type run struct {
 	rounds, jobs, replicas int
 	duration               time.Duration
-	only                   string
+	only, onlyLibraries    string // see selects
 	policy                 string // the servers' maxmemory-policy
 
 	libraries []peers.Library // quorumlock is first
@@ -67,11 +69,15 @@ func main() {
 	runAsCommand()
 	r := run{libraries: peers.All()}
 	suite := flag.String("suite", "locks", suiteNames)
-	flag.IntVar(&r.rounds, "rounds", 0, "locks, handoff: rounds (default 5); election: 300; burst: 3")
+	flag.IntVar(&r.rounds, "rounds", 0, "locks, handoff: rounds (default 5); election: 300;"+
+		" burst: ticks (default 12)")
 	flag.DurationVar(&r.duration, "for", 0, "locks, handoff: one turn (default 700ms); idle: 15m;"+
-		" hot: one turn (default 11s)")
+		" hot: one turn (default 11s); burst: the jobs' interval, in whole seconds that divide 60")
 	flag.StringVar(&r.only, "case", "", "locks, handoff, hot, burst, growth: only cases whose"+
-		" names contain this; gocron: only such jobs")
+		" names contain one of these texts, separated by | and with $ for the end of the name;"+
+		" gocron: only jobs with this text")
+	flag.StringVar(&r.onlyLibraries, "library", "", "locks, burst: like -case, for the libraries"+
+		" and hooks")
 	flag.IntVar(&r.replicas, "replicas", 0, "idle: replicas (default 3)")
 	flag.IntVar(&r.jobs, "jobs", 0, "burst: jobs (default 1000); idle: 10; growth: the smaller size")
 	flag.StringVar(&r.policy, "policy", "", "locks, handoff, hot, election, burst, idle, elector: the"+
@@ -132,6 +138,13 @@ func (r *run) startNodes(
 		return nil, errors.Join(err, nodes.Close())
 	}
 	return nodes, nil
+}
+
+// selects reports whether name contains one of the texts in filter, which "|" separates. A
+// text that ends with "$" must end the name.
+func selects(filter, name string) bool {
+	return slices.ContainsFunc(strings.Split(filter, "|"),
+		func(text string) bool { return strings.Contains(name+"$", text) })
 }
 
 func fixed(v float64, decimals int) string { return fmt.Sprintf("%.*f", decimals, v) }

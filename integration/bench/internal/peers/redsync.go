@@ -54,6 +54,12 @@ func OpenWarmRedsync(poolSize int) OpenFunc {
 	}
 }
 
+// RedsyncOnDefaultPool returns redsync with the default options of go-redis, even with a Dialer.
+func RedsyncOnDefaultPool() Library {
+	return Library{Name: "redsync, default pool", PlainCommands: []string{"set"},
+		Open: OpenWarmRedsync(0)}
+}
+
 func newRedsync(clients []*redis.Client) *redsyncClient {
 	pools := make([]redsyncredis.Pool, len(clients))
 	for i, client := range clients {
