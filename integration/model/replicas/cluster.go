@@ -29,6 +29,16 @@ func (m *model) listReplicas(s *State, p int) {
 	}
 }
 
+// listedReplicas returns how many servers primary p lists as its replicas.
+func (s *State) listedReplicas(p int) (replicas uint8) {
+	for _, v := range s.servers {
+		if v.listing.asReplica&s.servers[p].bit() != 0 {
+			replicas++
+		}
+	}
+	return replicas
+}
+
 // listReplaced lets server p, which was just promoted, list the other primaries.
 func (m *model) listReplaced(s *State, p int) {
 	for i := range m.Servers {

@@ -40,6 +40,6 @@
 //   - The 3 s that the quarantine allows for clocks, and for replicas that only seem connected.
 //   - A new master_replid after Redis has freed its backlog, and servers without master_replid.
 //   - TrustReplicas, TrustAOF, an operator's admit, fencing tokens and the release of a lock.
-//   - In a cluster: the move of a slot, the election, and cluster-node-timeout.
+//   - In a cluster: the move of a slot, the election, and the length of cluster-node-timeout.
 //   - Progress: a node that never votes again passes every row.
 package replicas
