@@ -311,25 +311,6 @@ func TestAWrongPodNeverStopsTheFleet(t *testing.T) {
 	})
 }
 
-// The old replica's record lacks the database, as that of v0.18.0 does.
-func TestAnUpgradeKeepsItsRankWhileANodeIsDown(t *testing.T) {
-	t.Parallel()
-	fixture.OnVotingNodes(t, func(f *fixture.Fake) {
-		old := f.Pod("old", "ABC")
-		time.Sleep(time.Minute)
-		wrong := f.Pod("wrong", "ABD") // it is safe while C is down, and resumes
-		f.Letter('C').Faults().Down(true)
-		time.Sleep(time.Minute)
-		upgraded := f.Pod("db", "ABC")
-		wantGrant(f, upgraded)
-		old.Close()
-		time.Sleep(time.Minute)
-		f.Letter('C').Faults().Down(false)
-		during(35*time.Second, func() { wantGrant(f, upgraded) })
-		wantRefusal(f, wrong)
-	})
-}
-
 // The old replica loses all nodes, or keeps C, which the fleet then replaces.
 func TestAReplicaThatWasCutOffDuringAChangeDoesNotStopTheFleet(t *testing.T) {
 	t.Parallel()

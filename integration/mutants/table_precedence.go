@@ -210,15 +210,6 @@ var precedenceMutants = []Mutant{
 		Run:     "^TestAListOfAnEarlierReleaseStopsOnlyALaterList$",
 	},
 	{
-		Name:    "later list: a record without databases is another list",
-		Rule:    "an upgrade keeps its rank while a node is down",
-		File:    "internal/nodes/nodelist/standing.go",
-		Old:     " || r.hasServersOf(l)",
-		New:     "",
-		Package: "./redlock",
-		Run:     "^TestAnUpgradeKeepsItsRankWhileANodeIsDown$",
-	},
-	{
 		Name:    "later list: one node keeps a rank alive",
 		Rule:    "a rank lapses without a majority",
 		File:    "internal/nodes/nodelist/check.go",

@@ -1,7 +1,6 @@
 package nodelist
 
 import (
-	"regexp"
 	"slices"
 	"time"
 
@@ -225,28 +224,8 @@ func (r *listReading) arbiter(nodes vote.Set) int {
 // joined. So the last deploy of a planned change has the rank of the deploy before it.
 func (r *listReading) isOwn(l comparedList) bool {
 	sharesAllInUse := l.Nodes == len(r.nodes) && l.Shared == l.Nodes-len(l.Joining)
-	isRespelled := l.respelled && (sharesAllInUse || r.hasServersOf(l))
+	isRespelled := l.respelled && sharesAllInUse
 	return l.Same || r.hasAddrsOf(l) || isRespelled
-}
-
-// hasServersOf reports whether l has the client's addresses but for their databases, and no name of
-// a node shows a difference.
-//
-// The records of v0.18.0 can lack the database. Suppose that C is down during the upgrade, so that
-// it has no name to be known by. The service would lose its rank, and a wrong replica come first.
-func (r *listReading) hasServersOf(l comparedList) bool {
-	return !l.differs && sameOff(serversOf(describeList(r.nodes).Addrs), serversOf(l.Addrs))
-}
-
-// besideServer matches what an address needs to name a database.
-var besideServer = regexp.MustCompile(`^rediss?://|/\d+$|db=\d+&|[?&]db=\d+$`)
-
-// serversOf returns recorded addresses without their databases.
-func serversOf(addrs []string) (servers []string) {
-	for _, addr := range addrs {
-		servers = append(servers, besideServer.ReplaceAllString(addr, ""))
-	}
-	return servers
 }
 
 // hasAddrsOf reports whether l has the client's addresses. A user's failover client shows no
