@@ -13,19 +13,23 @@ import (
 	_ "github.com/quorumlock/quorumlock/internal/testing/quiet" // disables the go-redis log
 	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A group has three servers without min-replicas-to-write, and three sentinels.
+// A group has three sentinels, and servers that need no Redis replica to write.
 type group struct {
 	*testing.T
 	sentinels, servers redisproc.Nodes
 }
 
-func startGroup(t *testing.T) *group {
+func startGroup(t *testing.T, servers int, opts ...redisproc.Option) *group {
 	g := &group{T: t, sentinels: redisproc.ForTest(t, 3, redisproc.AsSentinel()),
-		servers: redisproc.ForTest(t, 3)}
+		servers: redisproc.ForTest(t, servers, opts...)}
 	for _, server := range g.servers[1:] {
 		realclient.Must(t, server.ReplicaOf(g.servers[0]))
+	}
+	for _, server := range g.servers {
+		realclient.Do(t, server, "CONFIG", "SET", "min-replicas-to-write", 0)
 	}
 	host, port, _ := net.SplitHostPort(g.servers[0].Addr())
 	for _, s := range g.sentinels {
@@ -50,10 +54,11 @@ func (g *group) awaitEach(what, list, text string, n int) {
 	}
 }
 
-// awaitReplicas waits until each sentinel could promote both Redis replicas.
+// awaitReplicas waits until each sentinel could promote each Redis replica.
 func (g *group) awaitReplicas() {
 	g.Helper()
-	g.awaitEach("two connected Redis replicas", "REPLICAS", " flags slave link-pending", 2)
+	g.awaitEach("the connected Redis replicas", "REPLICAS", " flags slave link-pending",
+		len(g.servers)-1)
 }
 
 // primary waits until all sentinels name the same running server, and returns its index.
@@ -86,18 +91,22 @@ func (g *group) replace(i int) {
 	g.awaitReplicas()
 }
 
+func (g *group) connect() *redlock.Client {
+	addr := "redis://" + strings.Replace(strings.Join(g.sentinels.Addrs(), "&addr="), "&", "?", 1)
+	return realclient.Connect(g.T, realclient.Config("", 4*time.Second, addr+"&master_name=main"))
+}
+
 // The sentinels list nine servers, of which six are dead. No operator resets them.
 func TestAGroupWhosePodsWereAllReplacedTwiceGrantsLocks(t *testing.T) {
 	t.Parallel()
 	long.Test(t)
-	g := startGroup(t)
+	g := startGroup(t, 3)
 	for i := range 2 * len(g.servers) {
 		g.replace(i % len(g.servers))
 	}
 	g.awaitEach("six dead servers", "REPLICAS", "s_down", 6)
 
-	addr := "redis://" + strings.Replace(strings.Join(g.sentinels.Addrs(), "&addr="), "&", "?", 1)
-	client := realclient.Connect(t, realclient.Config("", 4*time.Second, addr+"&master_name=main"))
+	client := g.connect()
 	realclient.Lock(t, client, "at the first start")
 
 	realclient.Must(t, g.servers[g.primary()].Restart(true))

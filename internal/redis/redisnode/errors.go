@@ -13,11 +13,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 )
 
-// Why a node cannot count the servers of its Sentinel group.
-var (
-	ErrOwnFailoverClient = errors.New("a user's client does not show what its sentinels list")
-	ErrListDenied        = errors.New("the sentinels deny SENTINEL MASTER")
-)
+// ErrOwnFailoverClient says why a node cannot list the servers of its Sentinel group.
+var ErrOwnFailoverClient = errors.New("a user's client does not show what its sentinels list")
 
 // These mark an error to which Node.Explain has added its advice, or the address that a cluster
 // has announced, so that it adds neither twice.

@@ -62,7 +62,8 @@ func (s *scene) describe(f facts) {
 
 func (s *scene) setSentinels(f facts) {
 	s.hasSentinels = true
-	s.list = dataset.Listing{Servers: f.number("servers")}
+	s.list = dataset.Listing{Sentinels: redisinfo.SentinelList{Entries: f.number("servers"),
+		Gone: f.number("gone"), Untried: f.has("untried")}}
 	if f.has("denied") {
 		s.list.Obstacle = dataset.ErrSentinelDenies
 	}
@@ -139,18 +140,23 @@ func (s *scene) prepare(a dataset.Admission, reached string) (refusal error) {
 func (s *scene) listedServers(a dataset.Admission, reached string) (servers int, refusal error) {
 	id := a.State.Identity
 	plan := s.state.PlanListing(s.now, a.State, s.hasSentinels)
-	if plan.Done {
-		return plan.Servers, nil
-	}
+	counted := plan.Servers
 	if plan.Read {
 		s.print("read the list of servers")
 		plan.Listing = s.list
 		plan.ID, plan.At = id, s.now
 	}
+	if plan.Done {
+		if plan.Read {
+			s.print("do not wait for that list")
+			_, _ = s.state.ObserveListing(plan, a.State.Replicas)
+		}
+		return counted, nil
+	}
 	if plan.IsBlocked() && s.state.PlanRemoval(a.State) {
 		plan.SawReplica = !s.state.ObserveRemoval(id, reached, a.Reply)
 	}
-	return s.state.ObserveListing(plan)
+	return s.state.ObserveListing(plan, a.State.Replicas)
 }
 
 func (s *scene) store(a dataset.Admission) (refusal error) {

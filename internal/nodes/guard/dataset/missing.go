@@ -32,6 +32,12 @@ const afterRestart = "If none is ever promoted while its primary can serve clien
 	" progress and no other server is the primary, wait for MaxTTL, then admit the node: " +
 	followManual
 
+// resetSentinels is the remedy for dead entries in the sentinels' list. "quorumlock admit" is none,
+// because the next restart of the primary would bring the stop back.
+const resetSentinels = "if the missing servers are gone for good and no other server is the" +
+	" primary, run SENTINEL RESET on each sentinel. Three or more servers can set" +
+	" min-replicas-to-write instead; follow docs/failovers.md#dead-entries"
+
 // stopOldPrimary is the remedy for connections to a replaced primary.
 const stopOldPrimary = "stop or demote the old primary, and set ConnMaxLifetime on your own" +
 	" go-redis client"
@@ -116,8 +122,7 @@ func (e *MissingReplicasError) Error() string {
 	case e.obstacle == errOtherDataset:
 		return endless + "; another restart does not help. " + afterRestart
 	case e.bySentinels:
-		return endless + "; a restart does not help. Sentinels list a removed server until SENTINEL" +
-			" RESET. " + afterRemoval
+		return endless + ". A restart does not help; " + resetSentinels
 	case e.obstacle == errNoPlainAddress: // TrustReplicas is not safe with these
 		return endless + "; a restart does not help. " + afterRemoval
 	case e.obstacle == errInterrupted:

@@ -23,7 +23,8 @@ const (
 // Warnings returns the current warnings about the dataset. The argument server must not count a
 // backup as a Redis replica.
 func (s *State) Warnings(now clock.Reading, server redisinfo.ServerInfo) []string {
-	all := []string{s.limitation, s.failoverWarning(now), maxTTLWarning(s.config, s.maxTTL)}
+	all := []string{s.limitation, s.failoverWarning(now), s.deadEntriesWarning(),
+		maxTTLWarning(s.config, s.maxTTL)}
 	if s.lastID != "" && server.Role == "master" { // else it has other warnings
 		server.Replicas = max(server.Replicas, s.replicas.connected) // a vote may have seen it first
 		all = append(all, aofWarning(s.config, server, s.replicas.servers > 0))
@@ -90,6 +91,18 @@ func (s *State) failoverWarning(now clock.Reading) string {
 	return fmt.Sprintf("had %d Redis replicas and has %d, so it would stop voting after a"+
 		" failover. If a replica was removed permanently, %s", s.replicas.servers-1,
 		s.replicas.connected, remedy)
+}
+
+// deadEntriesWarning returns a warning if a pair votes only because its dataset is older than the
+// dead entries of its sentinels. Beside two of them, a new dataset waits; see serversFor. Beside
+// one, it counts three servers, and so stops at its next failover.
+func (s *State) deadEntriesWarning() string {
+	hasDeadEntries := s.listing.Sentinels.Entries > 2 && s.listing.Sentinels.Gone > 0
+	if !s.isPair() || !hasDeadEntries || s.refusal != nil {
+		return ""
+	}
+	return "is a pair whose sentinels list further servers, so it can stop voting after a restart" +
+		" of its primary: " + resetSentinels
 }
 
 // isVotingSteadily reports whether the node voted at its last admission, and has not changed
