@@ -77,3 +77,16 @@ func TestRealNodeWithoutAPermissionDoesNotVote(t *testing.T) {
 	f.do([]int{0}, "ACL", "SETUSER", "locks", "+@all")
 	waitUntil(t, "the node votes", func() bool { return c.Nodes(t.Context())[0].Err == nil })
 }
+
+// Such a user wins a free lock. But it cannot release it, or its jobs do not run or soon stop.
+func TestRealUserWithoutACommandOfJobsIsNotReady(t *testing.T) {
+	t.Parallel()
+	f := onRealNodes(t, 1, redisproc.WithACL("user locks on >secret ~* &* +@all"))
+	c := f.admitted(redlock.Config{Addrs: f.asUser()})
+	for _, command := range []string{"get", "del", "exists", "hmget", "hlen", "hkeys", "hdel"} {
+		f.do([]int{0}, "ACL", "SETUSER", "locks", "+@all", "-"+command)
+		if err := c.Ready(t.Context()); !errors.Is(err, redlock.ErrNoQuorum) {
+			t.Errorf("without %s: got %v, want ErrNoQuorum", command, err)
+		}
+	}
+}
