@@ -336,3 +336,19 @@ func TestCallsFailAtOnceWhileDialsKeepFailing(t *testing.T) {
 		}
 	})
 }
+
+// The server is at maxclients. If the calls used up the dials meanwhile, they would get the old
+// error once the server has room, and has closed their only connection.
+func TestCallsThatShareAConnectionLeaveDialsForItsSuccessors(t *testing.T) {
+	t.Parallel()
+	withPipeServer(t, 1, func(s *pipeServer) {
+		s.locked(func() { s.dialErr = syscall.ECONNREFUSED })
+		for range 200 {
+			s.burst(2)
+			time.Sleep(50 * time.Millisecond)
+		}
+		s.locked(func() { s.dialErr = nil })
+		s.node.pool.demoted() // closes the connection
+		s.burst(redisnode.MaxBatches)
+	})
+}
