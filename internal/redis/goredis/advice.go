@@ -110,6 +110,7 @@ func (n *RedisNode) explainLogin(err error) error {
 	if n.group != nil {
 		return n.group.explain(err, options)
 	}
+	n.reached.Store(true) // a refusal also shows that the address and its scheme are right
 	if !hasVariable(options.Username, options.Password) || !failedLogin.MatchString(err.Error()) {
 		return err
 	}

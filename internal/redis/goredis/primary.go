@@ -105,7 +105,7 @@ func (w *primaryWatch) explain(err error) error {
 	if addr == "" || diagnosis.IsSentinelFailure(err) || !isGone(err) {
 		return nil
 	}
-	silent := isSilent(err)
+	silent := isSilent(err) && !errors.As(err, new(*schemeError)) // which is the dial's own error
 	err = fmt.Errorf("%w; the sentinels last named %s as the primary",
 		redisnode.AsTimeout(withoutSchemeAdvice(err)), addr)
 	if silent && dialErr != nil {

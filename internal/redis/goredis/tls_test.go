@@ -7,8 +7,12 @@ import (
 	"crypto/x509"
 	"errors"
 	"net"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redis/fault"
+	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
 // selfSigned returns a certificate for a host name or an IP address.
@@ -119,4 +123,45 @@ func TestTheUsersSettingsApplyToAnAnnouncedServer(t *testing.T) {
 			t.Errorf("%s: got the error %v, want accepted: %v", name, err, tc.accepted)
 		}
 	}
+}
+
+// The server completes one handshake, but no login. It then hangs up on each connection.
+func TestAServerThatHasTLSGetsNoAdviceAgainstIt(t *testing.T) {
+	t.Parallel()
+	server, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	config := &tls.Config{Certificates: []tls.Certificate{selfSigned(t, "127.0.0.1")}}
+	go func() {
+		conn, err := server.Accept()
+		if err == nil {
+			_ = tls.Server(conn, config).Handshake()
+		}
+		for ; err == nil; conn, err = server.Accept() {
+			conn.Close()
+		}
+	}()
+	node, err := Dial("rediss://"+server.Addr().String()+"?skip_verify=true", time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Close()
+	_ = node.Exec(t.Context(), &redisnode.Batch{})
+	err = node.Exec(t.Context(), &redisnode.Batch{})
+	if err == nil || strings.Contains(err.Error(), "redis://") {
+		t.Errorf("got %v, want an error without advice on the scheme", err)
+	}
+}
+
+func TestAServerThatHasRefusedTheLoginGetsNoAdviceOnTheScheme(t *testing.T) {
+	t.Parallel()
+	withPipeServer(t, 0, func(s *pipeServer) {
+		s.locked(func() { s.password = "second" })
+		_, _ = s.call(s.within(pipeTimeout), "name")
+		if got := s.node.Explain(fault.ErrTimeout); got != fault.ErrTimeout {
+			t.Errorf("got %v, want only the timeout", got)
+		}
+	})
 }
