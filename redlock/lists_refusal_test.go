@@ -570,3 +570,55 @@ func TestAListOfAnEarlierReleaseStopsOnlyALaterList(t *testing.T) {
 		})
 	})
 }
+
+// besideASilentNode returns a new client whose check of the lists takes a NodeTimeout of 2 s. That
+// is longer than the try of a lock with a TTL of a second.
+func besideASilentNode(f *fixture.Fake) *fixture.ListUser {
+	f.Letter('C').Pause()
+	u := f.Pod("lone", "ABC", func(cfg *redlock.Config) { cfg.NodeTimeout = 2 * time.Second })
+	time.Sleep(time.Millisecond) // or the bid would show first that C is silent
+	return u
+}
+
+func TestAFirstTryOfAShortLockOutlastsTheCheckOfTheLists(t *testing.T) {
+	t.Parallel()
+	fixture.OnVotingNodes(t, func(f *fixture.Fake) {
+		began := time.Now()
+		l, err := besideASilentNode(f).TryLock(f.Context(), "k", redlock.WithTTL(time.Second))
+		f.WantErr(err)
+		f.WantTook(began, 2*time.Second, 4*time.Second)
+		if left := l.Remaining(); left < time.Second/2 {
+			f.Errorf("the lock has %v left, want most of its TTL", left)
+		}
+	})
+}
+
+func TestAFirstTryOfAShortLockSaysWhatHasEndedItsWait(t *testing.T) {
+	t.Parallel()
+	for _, want := range []error{context.Canceled, redlock.ErrClosed, fault.OtherList} {
+		fixture.OnVotingNodes(t, func(f *fixture.Fake) {
+			if want == fault.OtherList {
+				f.Pod("fleet", "ADE")
+				time.Sleep(time.Minute)
+			}
+			began, wait := time.Now(), time.Second
+			u := besideASilentNode(f)
+			ctx, cancel := context.WithCancel(f.Context())
+			defer cancel()
+			switch want {
+			case context.Canceled:
+				time.AfterFunc(wait, cancel)
+			case redlock.ErrClosed:
+				time.AfterFunc(wait, func() { _ = u.Close() })
+			default:
+				wait = 4 * time.Second
+			}
+			_, err := u.TryLock(ctx, "k", redlock.WithTTL(time.Second))
+			if !errors.Is(err, want) {
+				f.Errorf("got %v, want %v", err, want)
+			}
+			f.WantTook(began, 0, wait+time.Millisecond)
+			time.Sleep(time.Minute) // the requests to C time out
+		})
+	}
+}

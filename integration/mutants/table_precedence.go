@@ -236,4 +236,13 @@ var precedenceMutants = []Mutant{
 		Package: "./redlock",
 		Run:     "^TestAReplicaThatWasCutOffDuringAChangeDoesNotStopTheFleet$",
 	},
+	{
+		Name:    "a short first try does not wait for the lists",
+		Rule:    "a lone command gets a short lock beside a silent node",
+		File:    "redlock/try.go",
+		Old:     "return t.awaitLists(ctx)",
+		New:     "return false",
+		Package: "./redlock",
+		Run:     "^TestAFirstTryOfAShortLockOutlastsTheCheckOfTheLists$",
+	},
 }

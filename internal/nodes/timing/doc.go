@@ -31,6 +31,8 @@
 //	               beside a silent node, and
 //	               for Lock beside a failed one
 //	try            2 requests                   TryLock returns ErrNoQuorum     ForTry
+//	first check    2 R from the call, for the   the same                        redlock.try
+//	               lists of a new client
 //	queue          half of the try              the same, with nothing sent     ForQueue
 //	between tries  20 ms to 500 ms; up to 15 s  Lock tries again                redlock.waiter
 //	               while the lock is held
