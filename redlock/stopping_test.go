@@ -175,6 +175,32 @@ func TestMoreStoppingLocksSurviveTheSameOutage(t *testing.T) {
 	}
 }
 
+// A renewal that is lost is repeated only after its timeout, unlike one that is refused.
+func TestMoreStoppingLocksSurviveTheSameSilence(t *testing.T) {
+	t.Parallel()
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
+		node := f.Nodes[0]
+		closeDuringWork(f, warmUser(f), 300)
+		least := time.Hour
+		for range 100 {
+			synctest.Sleep(10 * time.Millisecond)
+			least = min(least, node.TTL("0"))
+		}
+		for range 100 {
+			if node.TTL("0") > least+10*time.Millisecond {
+				synctest.Sleep(10 * time.Millisecond)
+			}
+		}
+		node.Faults().LoseRequests(func() bool { return true })
+		time.Sleep(1400 * time.Millisecond)
+		node.Faults().Clear()
+		synctest.Sleep(time.Second)
+		if left := node.TTL("0"); left < time.Second {
+			f.Errorf("a key has %v left after the outage, want a renewal", left)
+		}
+	})
+}
+
 func TestAnOutageDuringCloseLeavesTheKeysToTheWork(t *testing.T) {
 	t.Parallel()
 	fixture.InBubble(t, 1, func(f *fixture.Fake) {
