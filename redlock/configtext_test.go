@@ -3,6 +3,7 @@ package redlock_test
 import (
 	"fmt"
 	"log/slog"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -42,5 +43,21 @@ func TestAPrintedConfigShowsTheFieldsThatAreSet(t *testing.T) {
 	const want = `{Redis:[*redis.Client] TTL:1m0s Prefix:"shop:" TrustAOF:true Logger:*slog.Logger}`
 	if got := cfg.String(); got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// Package yaml panics on a function, and on an embedded field that is not exported. The pointers
+// and interfaces of a Config lead to those.
+func TestYAMLSkipsTheFieldsOfAConfigThatAreNoPlainData(t *testing.T) {
+	t.Parallel()
+	for field := range reflect.TypeFor[redlock.Config]().Fields() {
+		kind := field.Type.Kind()
+		if kind == reflect.Slice {
+			kind = field.Type.Elem().Kind()
+		}
+		isObject := field.IsExported() && (kind == reflect.Pointer || kind == reflect.Interface)
+		if got, want := field.Tag.Get("yaml") == "-", isObject || field.Anonymous; got != want {
+			t.Errorf("%s is skipped: got %v, want %v", field.Name, got, want)
+		}
 	}
 }
