@@ -1,11 +1,16 @@
 package cli
 
 import (
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"unicode/utf16"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/nodeplan"
 	"github.com/quorumlock/quorumlock/internal/testing/realclient"
@@ -53,7 +58,7 @@ func TestTheFlagsForCertificates(t *testing.T) {
 		"-cert needs -key":                {"-cert", s.cert},
 		"-key needs -cert":                {"-key", s.key},
 		"a certificate and its key":       {"-cert", s.key, "-key", s.cert},
-		"-key: cannot read the file":      {"-cert", s.cert, "-key", s.keyText},
+		"-key: cannot read the file":      {"-cert", s.cert, "-key", strings.Split(s.keyText, "\n")[1]},
 	} {
 		got := call(t, s.addrs, append(flags, "nodes")...)
 		got.want(t, exitUsage, says)
@@ -62,6 +67,58 @@ func TestTheFlagsForCertificates(t *testing.T) {
 		}
 	}
 	call(t, []string{"127.0.0.1:1"}, s.with("nodes")...).want(t, exitUsage, "rediss://")
+}
+
+func TestTheCommandShowsNoPastedKey(t *testing.T) {
+	t.Parallel()
+	const body = "MC4CAQAwBQYDK2VwBCIEIHNlY3JldA"
+	const key = "-----BEGIN PRIVATE KEY-----\n" + body + "\n-----END PRIVATE KEY-----\n"
+	encoded := base64.StdEncoding.EncodeToString([]byte(key)) // as in a secret of Kubernetes
+	for _, args := range [][]string{
+		{"nodes", key}, {"nodes", "-key", key}, {"nodes", "-key=" + key}, {"-timeout", key},
+		{"nodes", "--", key}, {"nodes", "Bag Attributes\n" + key}, {"nodes", encoded},
+		append([]string{"nodes", "--"}, strings.Fields(key)...),
+	} {
+		_, err := parse(args, io.Discard)
+		text := fmt.Sprint(err)
+		shown := strings.Contains(text, body) || strings.Contains(text, encoded[40:60])
+		if !errors.Is(err, errUsage) || shown || !strings.Contains(text, "-key") {
+			t.Errorf("%q: got %v, want a usage error that names -key, without the key", args, err)
+		}
+	}
+}
+
+func TestACertificateFileMayComeFromWindows(t *testing.T) {
+	t.Parallel()
+	s := newSecureServer(t)
+	both, err := os.ReadFile(s.both)
+	realclient.Must(t, err)
+	text := strings.ReplaceAll(string(both), "-----BEGIN", "\uFEFF-----BEGIN") // two joined files
+	wide, err := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune(text)))
+	realclient.Must(t, err)
+	for _, data := range [][]byte{[]byte(text), wide} {
+		realclient.Must(t, os.WriteFile(s.cert, data, 0o600))
+		call(t, s.addrs, "-cacert", s.cert, "-cert", s.cert, "admit").want(t, exitOK)
+	}
+}
+
+func TestAHugeCertificateFileIsRefused(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "dump.rdb")
+	realclient.Must(t, os.WriteFile(path, nil, 0o600), os.Truncate(path, 11<<20))
+	for _, flag := range []string{"-cacert", "-cert"} {
+		call(t, []string{"rediss://127.0.0.1:1"}, flag, path, "nodes").want(t, exitUsage, "over 10 MiB")
+	}
+}
+
+func TestTheFlagSNINamesTheServer(t *testing.T) {
+	t.Parallel()
+	server := redisproc.ForTest(t, 1, redisproc.WithTLS("redis.example"))[0]
+	addrs, roots := []string{"rediss://" + server.Addr()}, "-cacert="+server.CertFile()
+	call(t, addrs, roots, "nodes").want(t, exitNoQuorum, "certificate")
+	call(t, addrs, roots, "-sni", "redis.example", "admit").want(t, exitOK)
+	call(t, addrs, roots, "-sni", "redis.example", "jobs").want(t, exitOther, "-sni redis.example")
+	call(t, []string{server.Addr()}, "-sni", "redis.example", "nodes").want(t, exitUsage, "rediss://")
 }
 
 func TestTheFlagsForCertificatesServeAMoveToTLS(t *testing.T) {
