@@ -119,4 +119,13 @@ var repeatMutants = []Mutant{
 		Package: "./schedule/internal/hook/wrapper",
 		Run:     "^TestRerunCallsOnlyTheTaskThatHadTheTick$",
 	},
+	{
+		Name:    "a daylight saving policy prevents repeats",
+		Rule:    "a catch-up follows the policy, so such a job may have RepeatUnfinished",
+		File:    "schedule/internal/hook/wrapper/repeat.go",
+		Old:     "case p.hasOwnCron():",
+		New:     "case p.hasOwnCron(), p.DSTPolicy != gocron.DaylightSavingsTimeDefault:",
+		Package: "./schedule/internal/hook/wrapper",
+		Run:     "^TestACatchUpFollowsTheDaylightSavingPolicy$",
+	},
 }

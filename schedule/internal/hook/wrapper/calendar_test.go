@@ -306,3 +306,34 @@ func TestAHandleKeepsTheZoneOfACustomCron(t *testing.T) {
 		}
 	})
 }
+
+// No replica runs for 80 minutes from 01:50, in the night without a 02:30 and in the next one.
+func TestACatchUpFollowsTheDaylightSavingPolicy(t *testing.T) {
+	t.Parallel()
+	berlin := loadZone(t, "Europe/Berlin")
+	for day, want := range map[int]int{31: 0, 32: 1} {
+		stopAt := time.Date(2024, time.March, day, 1, 50, 0, 0, berlin)
+		night := func(f *fleet) {
+			deploy := func() *program {
+				p := f.program("web", gocron.WithLocation(berlin))
+				for _, name := range []string{"nightly that skips", "daily that skips"} {
+					j := nightJobs(berlin)[name]
+					p.Job(name, j.when, time.Minute, 0, append(j.options, schedule.RepeatUnfinished(true))...)
+				}
+				return p
+			}
+			old := deploy()
+			time.Sleep(time.Until(stopAt))
+			old.Stop()
+			time.Sleep(80 * time.Minute)
+			deploy()
+			time.Sleep(5 * time.Minute)
+			for _, name := range []string{"nightly that skips", "daily that skips"} {
+				if got := len(f.Record.Runs(name)); got != want {
+					f.Errorf("%s, %v: got %d runs, want %d", name, stopAt, got, want)
+				}
+			}
+		}
+		t.Run(fmt.Sprint(day), func(t *testing.T) { withFleetAt(t, stopAt.Add(-time.Minute), night) })
+	}
+}
