@@ -89,8 +89,8 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 			" libraries get go-redis clients. These have a connection for each caller, except"+
 			" for \"own client\" and \"default pool\". In a \"busy\" case, %d goroutines for each"+
 			" processor compute without a pause, a dialer makes each reply wait for a processor as"+
-			" on a network, and the time is that of the median operation.",
-			r.duration, r.rounds, loneTurn, occasional, busyPerProcessor),
+			" on a network, turns are %d times as long, and the time is the median operation's.",
+			r.duration, r.rounds, loneTurn, occasional, busyPerProcessor, busyTurns),
 	}
 	durable, err := r.startNodes(ctx, 1,
 		redisproc.WithConfig("appendonly yes", "appendfsync always"))
@@ -103,7 +103,9 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 			continue
 		}
 		turns := *r
-		if c.callers == 1 && !c.busy {
+		if c.busy {
+			turns.duration *= busyTurns
+		} else if c.callers == 1 {
 			turns.duration = min(r.duration, max(loneTurn, c.pause))
 			turns.rounds *= int(r.duration / turns.duration)
 		}
