@@ -45,15 +45,20 @@ type electionReplica struct {
 	proxies Proxies
 }
 
-// playElection plays a scene, and judges its ticks. The scene begins just after a tick, with three
-// replicas of the command.
-func playElection(t *testing.T, nodes int, command []string, scene func(*election)) {
+// startElection starts three replicas of the command.
+func startElection(t *testing.T, nodes int, command []string) *election {
 	e := &election{fixture: newFixture(t, nodes), replicas: make(map[string]*electionReplica)}
 	e.operator = e.admittedClient(redlock.Config{Prefix: electionPrefix, TTL: electionLease})
 	e.group = replicaproc.ForTest[electionEvent](t, e.record)
 	for range 3 {
 		e.startReplica(command)
 	}
+	return e
+}
+
+// playElection plays a scene, and judges its ticks. The scene begins just after a tick.
+func playElection(t *testing.T, nodes int, command []string, scene func(*election)) {
+	e := startElection(t, nodes, command)
 	longestStall := watchStalls(t)
 	e.since = e.awaitTickAfter(0)
 	scene(e)
@@ -88,7 +93,7 @@ func (e *election) startReplica(command []string) {
 	name := fmt.Sprint("web-", len(e.replicas)+1)
 	flags := []string{"-name", name, "-prefix", electionPrefix, "-period", electionPeriod.String(),
 		"-guard", electionGuard.String()}
-	args := slices.Concat(command[1:], flags, proxies.Addrs())
+	args := slices.Concat(flags, command[1:], proxies.Addrs())
 	process, err := e.group.Start(name, exec.Command(command[0], args...))
 	e.must(err)
 	e.replicas[name] = &electionReplica{process, proxies}

@@ -54,24 +54,18 @@ func TestAnElectionSurvivesFaults(t *testing.T) {
 
 func killLeader(e *election) { e.endTerm(electionLease, (*electionReplica).Kill) }
 
-// Until its lease ends, the leader stores each tick on the node that it still reaches. The other
-// nodes may be too new to prove that such a tick has not run.
-func cutLeaderFromMajority(e *election) {
-	gap := cutLeader(e, len(e.Nodes)/2+1)
-	gap.unprovenUntil = e.awaitSince("deposed", gap.from).When
-}
+func cutLeaderFromMajority(e *election) { cutLeader(e, len(e.Nodes)/2+1) }
 
 func cutLeaderFromAll(e *election) { cutLeader(e, len(e.Nodes)) }
 
 // cutLeader cuts the leader off from count nodes, until another replica leads.
-func cutLeader(e *election, count int) *leaderGap {
+func cutLeader(e *election, count int) {
 	proxies := e.leader().proxies
-	gap := e.endTerm(electionLease, func(*electionReplica) error {
+	e.endTerm(electionLease, func(*electionReplica) error {
 		each(e.fixture, count, proxies, (*Proxy).Cut)
 		return nil
 	})
 	each(e.fixture, count, proxies, (*Proxy).Heal)
-	return gap
 }
 
 // When the old leader wakes up, its gocron fires ticks that the new leader has run.
@@ -152,6 +146,40 @@ func restartEachNode(e *election) {
 		e.must(n.StartEmpty())
 		e.waitAllVoting(e.operator)
 		e.awaitTickAfter(10 * time.Second)
+	}
+}
+
+// The outage outlasts the lease, and the next leader is elected before the last node is back. The
+// tick is due on a whole minute, so that it waits even if gocron is a little late.
+func TestAnElectionStartsATickAfterTwoNodesWereFrozen(t *testing.T) {
+	long.Test(t)
+	const before, frozen, apart = 2 * time.Second, 14 * time.Second, 600 * time.Millisecond
+	binary := buildElector(t)
+	t.Parallel()
+	e := startElection(t, 3, []string{binary, "-period=1m"})
+	tick := time.Now().Add(time.Minute + 2*before).Truncate(time.Minute)
+	time.Sleep(time.Until(tick.Add(-before)))
+	longestStall := watchStalls(t)
+	each(e.fixture, 2, e.Nodes, (*Node).Pause)
+	time.Sleep(frozen)
+	e.must(e.Nodes[0].Unpause())
+	time.Sleep(apart)
+	e.must(e.Nodes[1].Unpause())
+	for name := range e.replicas {
+		_, err := e.group.Await(e.Context(), settleTimeout, func(ev electionEvent) bool {
+			isAnswer := ev.Kind == "started" || ev.Kind == "refused"
+			return isAnswer && ev.Replica == name && ev.Tick.Equal(tick)
+		})
+		e.must(err)
+	}
+	e.group.Finish() // fails if the tick has started twice
+	missed := e.record().Missed(electionJob, []time.Time{tick})
+	if stall := longestStall(); len(missed) > 0 && stall >= takeoverDelay {
+		t.Logf("the machine stalled for %v, which has cost the tick", stall)
+		return
+	}
+	if len(missed) > 0 {
+		t.Errorf("the tick at %s did not start", tick.Format(time.TimeOnly))
 	}
 }
 
