@@ -57,12 +57,16 @@ func TestLossIsReportedOnceWithItsCause(t *testing.T) {
 				}
 				f.WantErr(losses[0].Err, redlock.ErrLost)
 				for what, text := range map[string]string{
-					"the observer": fmt.Sprint(losses[0].Err), "the log": logs.String(),
-					"the context": fmt.Sprint(context.Cause(ctx)),
+					"the observer": fmt.Sprint(losses[0].Err),
+					"the context":  fmt.Sprint(context.Cause(ctx)),
 				} {
 					if !strings.Contains(text, c.wantMsg) {
 						t.Errorf("%s got %q, want it to say %q", what, text, c.wantMsg)
 					}
+				}
+				cause, _, _ := strings.Cut(c.wantMsg, ";") // each failing node has a line of its own
+				if !regexp.MustCompile("lock lost.*" + regexp.QuoteMeta(cause)).MatchString(logs.String()) {
+					t.Errorf("the log got %q, want it to say %q", &logs, cause)
 				}
 			})
 		})

@@ -46,9 +46,9 @@ func (c *Collector) WatchScheduler(s *schedule.Scheduler) error {
 }
 
 // WatchElector reports the election and the nodes. A closed Elector is reported as not leading, so
-// that the alert NoLeader can fire, until you watch a new one for the same election. The counter of
-// terms then continues. Unless it is 0, it omits the new Elector's first term, so that reloads do
-// not raise the alert LeaderFlaps.
+// that the alert NoLeader can fire, until you watch a new one for the same election. The counters
+// then continue. Unless it is 0, that of terms omits the new Elector's first term, so that reloads
+// do not raise the alert LeaderFlaps.
 func (c *Collector) WatchElector(e *schedule.Elector) error { return c.watch("WatchElector", e) }
 
 func (c *Collector) watch(method string, subject any) error {

@@ -153,6 +153,26 @@ func TestAReloadDoesNotChangeTheCounterOfTerms(t *testing.T) {
 	})
 }
 
+func TestEachPossibleLossCountsAlsoAfterAReload(t *testing.T) {
+	const losses = `election_possible_losses_total{quorumlock_election_name="cron"}`
+	inBubble(t, func(f *fixture) {
+		client := f.client()
+		for reloads := range 3 {
+			elector := f.elector(client, "cron")
+			synctest.Sleep(time.Minute)
+			f.scrape().has(losses, float64(reloads))
+			f.must(elector.IsLeader(context.Background()))
+			f.must(elector.Close())
+			next := f.elector(client, "cron")
+			if next.IsLeader(context.Background()) == nil {
+				f.Fatal("got a tick within the guard of the previous leader's")
+			}
+			f.scrape().has(losses, float64(reloads+1))
+			f.must(next.Close())
+		}
+	})
+}
+
 func TestAClientReportsItsNodesUntilItIsClosed(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		client := f.client()

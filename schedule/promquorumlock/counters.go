@@ -7,11 +7,12 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/series"
 )
 
+// termsMetric is the counter whose first term the alert LeaderFlaps ignores, so that no deploy
+// counts. Its total omits the first term of each later elector, so that no reload counts.
+const termsMetric = "quorumlock_election_terms_total"
+
 // counters keeps the total of each counter. A sum over the current watches would fall when a reload
 // replaces one of them. The total lacks what a replaced watch has counted after its last scrape.
-//
-// The only counter is that of terms. The alert LeaderFlaps ignores its first term, so that no
-// deploy counts. The total omits the first term of each later elector, so that no reload counts.
 type counters struct {
 	mu     sync.Mutex // guards totals, and the field counted of each watch
 	totals map[seriesKey]float64
@@ -33,9 +34,9 @@ func (c *counters) count(w watch, quorum string, family series.Family) series.Fa
 		key := seriesKey{familyKey{family.Name, quorum}, joinLabels(sample)}
 		own := seriesKey{familyKey{name: family.Name}, key.labels}
 		increase := max(sample.Value-w.counted[own], 0) // a concurrent scrape may have read more
-		isFirst := increase > 0 && w.counted[own] == 0
+		isFirstTerm := family.Name == termsMetric && increase > 0 && w.counted[own] == 0
 		w.counted[own] += increase
-		if isFirst && c.totals[key] > 0 {
+		if isFirstTerm && c.totals[key] > 0 {
 			increase--
 		}
 		c.totals[key] += increase

@@ -215,6 +215,9 @@ var electionGauges = []gauge[electionState]{
 var electionCounters = []gauge[electionState]{
 	{"quorumlock_election_terms_total", sum, "How often this replica has become the leader.",
 		func(e electionState) (float64, bool) { return float64(e.Terms()), true }},
+	{"quorumlock_election_possible_losses_total", sum,
+		"How often this replica has logged that a tick, or the ticks of a period, may not have run.",
+		func(e electionState) (float64, bool) { return float64(e.Doubts()), true }},
 }
 
 func sum(a, b float64) float64 { return a + b }

@@ -18,8 +18,9 @@ const (
 	// maxCheckDelay is the longest time between two reads of the engine's state while a message is
 	// outstanding. The engine does not report when an operator admits or repairs a node.
 	maxCheckDelay = time.Second
-	// minCheckDelay prevents a busy loop if a node's clock is slightly slow.
-	minCheckDelay = 10 * time.Millisecond
+	// checkMargin is how long after the end of a quarantine the check follows. Nodes that have started
+	// together then share a line, and a node whose clock is slightly slow causes no busy loop.
+	checkMargin = 10 * time.Millisecond
 	// maxSilentChecks is how many timed checks must find nodes still timing out before that counts
 	// as a lost quorum. In a burst a process can be too busy to read the answers of healthy nodes.
 	// Counting checks, and not time, lets the probes run in between.
@@ -68,6 +69,7 @@ type voteCount struct {
 	notVoting []string      // without the nodes that are not known yet
 	timedOut  int           // how many of notVoting are silent
 	ended     vote.Set      // nodes whose quarantine has ended since the last check
+	ready     []string      // their names
 	nextEnd   time.Duration // until the first quarantine ends; 0 if there is none
 
 	findings diagnosis.Findings // about notVoting
@@ -94,11 +96,9 @@ func (l *Log) logVotes(reported, failed vote.Set) {
 		go l.cfg.OnVoting(change.ended)
 	}
 	l.logNewNodes(change.voting, reported == 0)
-	for node := range l.nodes.Len() {
-		if change.ended.Has(node) {
-			l.log.Info("redlock: quarantine ended; "+l.wording("Redis is ready", "node is voting"),
-				"node", l.nodes.Name(node))
-		}
+	if len(change.ready) > 0 {
+		l.log.Info("redlock: quarantine ended; "+l.wording("Redis is ready", "node is voting"),
+			"node", strings.Join(change.ready, ","))
 	}
 	nodes, after := l.nodes.Len(), change.outage.Round(time.Millisecond)
 	switch {
@@ -141,7 +141,10 @@ func (v *voteLog) countVotes(nodes *member.Group) (count voteCount) {
 		err, bit := nodes.CachedReport(node).Err, vote.Set(1)<<node
 		if err == nil {
 			count.voting++
-			count.ended |= v.quarantined & bit
+			if v.quarantined.Has(node) {
+				count.ended |= bit
+				count.ready = append(count.ready, nodes.Name(node))
+			}
 			v.failed &^= bit
 			v.quarantined &^= bit
 			continue
@@ -155,7 +158,7 @@ func (v *voteLog) countVotes(nodes *member.Group) (count voteCount) {
 		}
 		if wait, ok := errors.AsType[*dataset.WaitError](err); ok {
 			v.quarantined |= bit
-			if left := max(wait.Left, minCheckDelay); count.nextEnd == 0 || left < count.nextEnd {
+			if left := max(wait.Left, 0) + checkMargin; count.nextEnd == 0 || left < count.nextEnd {
 				count.nextEnd = left
 			}
 		}

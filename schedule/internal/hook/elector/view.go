@@ -27,6 +27,8 @@ func (v view) Leading() bool { return v.elector.currentTerm() != nil }
 
 func (v view) Terms() int64 { return v.elector.terms.Load() }
 
+func (v view) Doubts() int64 { return v.elector.tickLog.Doubts() }
+
 func (v view) IdleSince(s inspect.ElectionState) time.Time {
 	report := v.elector.idle.standing(nodesOf(s.Marks))
 	if report == nil || v.Leading() || v.elector.isClosed() {

@@ -1,10 +1,13 @@
 package elector_test
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
@@ -81,4 +84,103 @@ func TestACallbackThatKeepsTheNextCallWaitingIsNamed(t *testing.T) {
 			})
 		}
 	}
+}
+
+// doubts returns a replica's counter of possible losses.
+func doubts(e *schedule.Elector) int { return int(sealed.Open(e).Doubts()) }
+
+// wantDoubtsOf checks that the log has n warnings of a possible loss, and that they are counted.
+func (e *election) wantDoubtsOf(c contender, n int) {
+	e.Helper()
+	if got := e.log.Lines("may not have run"); len(got) != n || doubts(c.Elector) != n {
+		e.Errorf("got the counter %d and the warnings %q, want %d", doubts(c.Elector), got, n)
+	}
+}
+
+func TestEachLostMomentHasOneWarningWhichIsCounted(t *testing.T) {
+	t.Parallel()
+	inElection(t, "three jobs, in two outages", func(e *election) {
+		only := e.joinWithoutGocron()
+		for i, at := range []time.Duration{time.Minute, 5 * time.Minute} {
+			e.sleepUntil(at - 5*time.Second)
+			e.cut(only)
+			e.sleepUntil(at)
+			e.askFor(only, 3, 0)()
+			e.heal()
+			e.sleepUntil(at + 3*time.Minute)
+			e.wantDoubtsOf(only, i+1)
+		}
+	})
+}
+
+func TestAnExpiredLeaseWarnsOnlyOfTicksThatWereLeftToItsHolder(t *testing.T) {
+	t.Parallel()
+	crash := func(e *election, leader contender) {
+		e.sleepUntil(118 * time.Second)
+		e.cut(leader)
+	}
+	startLeader := func(e *election) contender { // with a log of its own
+		logger := e.config.Logger
+		e.config.Logger = slog.New(slog.DiscardHandler)
+		defer func() { e.config.Logger = logger }()
+		return e.joinAsWorker()
+	}
+	inElection(t, "a crontab starts late", func(e *election) {
+		leader, standby := startLeader(e), e.join()
+		crash(e, leader)
+		e.sleepUntil(170 * time.Second)
+		e.want(2, `level=INFO msg="schedule: tick started late"`)
+		e.wantDoubtsOf(standby, 0)
+	})
+	inElection(t, "a crontab is due again before its late start", func(e *election) {
+		e.crontab("*/2 * * * * *")
+		leader, standby := startLeader(e), e.join()
+		crash(e, leader)
+		e.sleepUntil(170 * time.Second)
+		e.wantDoubtsOf(standby, 1)
+	})
+	inElection(t, "the leader has started only some jobs", func(e *election) {
+		e.sleepUntil(2 * time.Second) // so that no renewal is due at 2:00
+		leader, standby := startLeader(e), e.join()
+		e.sleepUntil(120100 * time.Millisecond)
+		e.cut(leader)
+		e.sleepUntil(170 * time.Second)
+		e.wantDoubtsOf(standby, 1)
+	})
+	inElection(t, "the successor starts after the tick", func(e *election) {
+		crash(e, startLeader(e))
+		e.sleepUntil(121 * time.Second)
+		successor := e.join()
+		e.sleepUntil(170 * time.Second)
+		e.wantDoubtsOf(successor, 1)
+	})
+	inElection(t, "a call does not wait, and the leader's lease is longer", func(e *election) {
+		e.config.MaxTTL = time.Minute
+		e.opts = options{schedule.WithLeaseTTL(time.Minute)}
+		leader := startLeader(e)
+		e.opts = nil
+		standby := e.joinWithoutGocron()
+		crash(e, leader)
+		e.sleepUntil(120 * time.Second)
+		_ = standby.IsLeader(context.Background())
+		e.sleepUntil(4 * time.Minute)
+		e.wantDoubtsOf(standby, 1)
+	})
+}
+
+// The standby's guard is longer than the job's interval, so it suspects a queue at each tick.
+func TestADeployWarnsOfNoTickThatRanLongBefore(t *testing.T) {
+	t.Parallel()
+	inElection(t, "with a guard of 2 s", func(e *election) {
+		e.opts = options{schedule.WithGuard(2 * time.Second)}
+		e.crontab("* * * * * *")
+		leader, standby := e.join(), e.join()
+		e.nodes.StepClock(standby.client, -time.Millisecond)
+		e.sleepUntil(90700 * time.Millisecond)
+		e.ok(leader.Close())
+		e.sleepUntil(95 * time.Second)
+		if got := e.log.Lines("since=2000-01-01T00:00:"); len(got) > 0 {
+			e.Errorf("got %q, want no warning of the first minute", got)
+		}
+	})
 }

@@ -61,7 +61,7 @@ func TestANewLeaderWarnsOfTheTicksThatItsWaitAsAStandbyHasDropped(t *testing.T) 
 		}
 		var want []Report
 		if warns {
-			want = []Report{{Since: tick, Until: tick + 4900*ms, Reason: errAhead}}
+			want = []Report{{Since: tick, Until: tick + 4900*ms, Reason: errDropped}}
 		}
 		if got := r.Reports(); !slices.Equal(got, want) {
 			t.Errorf("last mark at %v: got the warnings %+v, want %+v", lastMark-tick, got, want)

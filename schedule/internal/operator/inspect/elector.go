@@ -16,6 +16,7 @@ type Elector struct {
 type Candidate interface {
 	Leading() bool // the replica has a valid lease
 	Terms() int64  // how often it has become the leader
+	Doubts() int64 // how often its log has warned that ticks may not have run
 	// IdleSince returns the first of a series of ticks at which the leader was idle. It returns the
 	// zero time unless the State shows that same leader, and no later start.
 	IdleSince(ElectionState) time.Time
