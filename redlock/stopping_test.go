@@ -150,7 +150,7 @@ func TestManyStoppingLocksGetALongerTTLAndFewerRenewals(t *testing.T) {
 // Each outage begins just before a renewal. Up to 250 locks survive it too.
 func TestMoreStoppingLocksSurviveTheSameOutage(t *testing.T) {
 	t.Parallel()
-	for _, locks := range []int{260, 330} {
+	for _, locks := range []int{260, 330, 375} {
 		fixture.InBubble(t, 1, func(f *fixture.Fake) {
 			node := f.Nodes[0]
 			closeDuringWork(f, warmUser(f), locks)
