@@ -41,38 +41,38 @@ type policy struct {
 	oneTime      bool // a one-time job
 }
 
-// facts is what a scan knows about one tick.
+// facts is what a scan knows about one tick. The first fields apply to all jobs.
 type facts struct {
 	records ledger.LateVerdict // what the nodes' records say
 	age     time.Duration      // since the scheduled time
 	overdue time.Duration      // since the tick's onTimeUntil; negative within Grace
 
-	skimmed     bool // a skim has seen the tick closed
-	queued      bool // its on-time claim waits in the queue of this replica's gocron
 	taken       bool // one claim's record is on a majority
 	restarted   bool // most nodes have restarted since the tick was due
-	claimsEnd   bool // on-time claims give up as soon as they see that restart
 	undecidable bool // only joining nodes could decide the tick
-	leftRow     bool // the job is a row, and no longer has this time
-	removed     bool // an edit has taken the tick's time from the row
-	unproven    bool // the tick is removed, and may never have been due, or may have run
-	newOffset   bool // the job has the tick at another time now, because WithSpread has changed
+	paused      bool // the tick was due during a pause
+	canceled    bool // Cancel was called after its first attempt had started
 
-	// What operators have asked for.
-	paused   bool // the tick was due during a pause
-	dropped  bool // its catch-up run was dropped
-	canceled bool // Cancel was called after its first attempt had started
+	notRunFacts
+	runFacts
+	lossFacts
 
-	// For a tick that has not run.
+	schedulerFacts
+	gocronFacts
+}
+
+// notRunFacts are about a tick that has not run.
+type notRunFacts struct {
 	carried      bool // no timer will fire it, but it could still be on time; see view.isCarried
-	metRun       bool // it was due during a run
-	replaced     bool // it met a run, and a newer tick is due, waits or has a record
+	dropped      bool // an operator has dropped its catch-up run
 	reportBegun  bool // some node records it as missed
 	newerMissed  int  // how many newer ticks are missed
 	newerReport  bool // a newer missed tick is to be reported
 	newerRecords int  // how many newer ticks are not missed
+}
 
-	// For a tick that may have started.
+// runFacts are about a tick that may have started.
+type runFacts struct {
 	running      bool          // its run may hold the run lock
 	stoppedFor   time.Duration // how long scans have seen it without the run lock and a result
 	nextAttempt  int           // the number of the next attempt; 0 if the records allow none
@@ -80,16 +80,40 @@ type facts struct {
 	newerReplica bool          // a replica with the job has started after this one
 
 	// A tick is stuck on a replica that has run both its first attempt and its latest one.
-	stuckHere      bool
-	stuckElsewhere bool
+	stuckHere, stuckElsewhere bool
+}
 
-	// Evidence that a tick did not finish, for when most nodes have lost their data.
+// lossFacts are the evidence that a tick did not finish, for when most nodes have lost their data.
+type lossFacts struct {
 	claiming    bool // this replica is still claiming it, and may then owe it
 	owed        bool // Job.owes says so, or the nodes list it as waiting
 	lacksResult bool // a node that should have its result has none
 	staleRecord bool // later runs show that its run was over long before the loss
 	wasOpen     bool // this replica's previous scan left it open
-	mayRepeat   bool // the job has CatchUp.AfterLoss, and the tick is in its schedule
+}
+
+// schedulerFacts are set only in a Scheduler. Under NewScheduler, no rule that needs one applies.
+type schedulerFacts struct {
+	skimmed   bool // a skim has seen the tick closed
+	newOffset bool // the job has the tick at another time now, because WithSpread has changed
+
+	// For a row of a Source.
+	leftRow  bool // the row no longer has this time
+	removed  bool // an edit has taken the tick's time from the row
+	unproven bool // the tick is removed, and may never have been due, or may have run
+
+	// For OverlapWait.
+	metRun   bool // the tick was due during a run
+	replaced bool // it met a run, and a newer tick is due, waits or has a record
+}
+
+// gocronFacts are set only under NewScheduler.
+type gocronFacts struct {
+	queued bool // the tick's on-time claim waits in the queue of this replica's gocron
+
+	// For RepeatUnfinished.
+	claimsEnd bool // on-time claims give up as soon as they see that most nodes have restarted
+	mayRepeat bool // the tick's data is lost, and the tick is in the job's schedule
 }
 
 // An action is what a scan does about a tick.
