@@ -43,9 +43,9 @@ func (r Snapshot) ScheduleSince(description string) time.Time {
 //   - The tick has no result.
 //   - No later tick has been committed.
 //
-// Stored runs whose tokens have no suffix come without a schedule. So the first condition also
-// counts as met if the job has such a run. This exception ends with the first run that has or
-// promises a result, because that run has stored its schedule.
+// A run of the stored formats 1 and 2, whose token has no suffix, can come without a schedule. So
+// the first condition also counts as met if the job has such a run. This exception ends with the
+// first run that has or promises a result, because that run has stored its schedule.
 func WasScheduled(jobs []*jobscript.Job, description string, at int64) bool {
 	r := Snapshot{nodes: jobs}
 	var ticks []jobscript.Tick

@@ -72,8 +72,9 @@ func DecodeZones(stored string) (zones []*time.Location) {
 	return zones
 }
 
-// DescribedZones returns the zone of a job for which the nodes store no zones. It is then only in
-// the description of the schedule, whose wording never changes: "every day at 03:00, Europe/Berlin,
+// DescribedZones returns the zone of a job for which the nodes store no zones: a job of
+// NewScheduler, or a Scheduler's job in the stored formats 2 and 3. The zone is then only in the
+// description of the schedule, whose wording never changes: "every day at 03:00, Europe/Berlin,
 // until ...".
 func DescribedZones(description string) []*time.Location {
 	for _, part := range strings.Split(description, ", ")[1:] {
