@@ -202,20 +202,6 @@ func readsOf(jobs []*jobscript.Job, at int64) []vote.Read {
 	return reads
 }
 
-// DecideFirstRun is [vote.DecideTick] for a claim that is neither a manual run nor a rerun. But the
-// tick also counts as taken if any node has the record of a rerun (Q12). The rerun may have
-// overwritten a record of the first run. The tick could then look free, and would run again.
-func DecideFirstRun(
-	reads []vote.Read, abandoned func(owner string) bool,
-) (verdict vote.TickVerdict, owner, state string) {
-	for _, r := range reads {
-		if IsRerun(r.Owner) {
-			return vote.TickTaken, r.Owner, r.State
-		}
-	}
-	return vote.DecideTick(reads, abandoned)
-}
-
 // rerunCutoffs returns a cutoff for each tick that has a rerun record on some node, or nil if no
 // tick has one. The cutoff is a fencing token: the tick's results with smaller tokens are ignored.
 //

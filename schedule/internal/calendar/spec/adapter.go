@@ -8,27 +8,21 @@ import (
 )
 
 // AdaptJob returns the arguments with which a user's gocron follows the calendar. when is the
-// user's definition of s.Schedule. A schedule that keeps gocron's own times gets when, and no
-// option.
+// user's definition of s.Schedule, and s comes from [Spec.Parsed]. A schedule that keeps gocron's
+// own times gets when, and no option.
 //
 // In Berlin, gocron by itself leaves out "30 2 * * *" in spring. In autumn it leaves out one tick
 // of an hourly crontab, and a replica that starts at the first 02:45 runs 02:30 again. It also
 // leaves out 03:00 of a daily job whose 02:30 has moved to 03:30.
-func (s Spec) AdaptJob(
-	when gocron.JobDefinition, now time.Time,
-) (gocron.JobDefinition, []gocron.JobOption) {
-	var c calendar
+func (s Spec) AdaptJob(when gocron.JobDefinition) (gocron.JobDefinition, []gocron.JobOption) {
+	c := s.calendar // nil with a stride, which gocron and the calendar count from different days
 	switch job := s.Schedule.(type) {
 	case gocron.CronJobSchedule:
 		if every, ok := EveryInterval(job.Crontab); ok {
 			c = steps{cron.Every(every)}
-		} else {
-			c = s.calendarAt(now)
 		}
-	case gocron.DailyJobSchedule, gocron.WeeklyJobSchedule, gocron.MonthlyJobSchedule:
-		if s.Stride() == 1 { // gocron and the calendar count a stride from different days
-			c = s.calendarAt(now)
-		}
+	case gocron.DurationJobSchedule:
+		c = nil
 	}
 	if c == nil {
 		return when, nil

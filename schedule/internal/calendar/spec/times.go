@@ -53,6 +53,16 @@ func (s Spec) lister(after time.Time) (_ gocronx.Lister, ok bool) {
 	}, true
 }
 
+// Parsed returns a Spec that New has not made with its calendar, so that a listing need not parse
+// the schedule again. The caller must no longer change what affects the times. A one-time job and
+// one with a stride stay as they are, because their calendars depend on when they are asked.
+func (s Spec) Parsed(now time.Time) Spec {
+	if s.Stride() == 1 && !s.IsOneTime() {
+		s.calendar = s.calendarAt(now)
+	}
+	return s
+}
+
 // calendarAt returns the calendar, also of a Spec that New has not made. It can return nil.
 func (s Spec) calendarAt(now time.Time) calendar {
 	if s.calendar != nil {

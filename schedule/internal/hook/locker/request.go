@@ -59,7 +59,7 @@ func (c *Claims) requestTick(j Job, req jobscript.Control) claim.Tick {
 	if afterNext := times.AfterNext(); !afterNext.IsZero() {
 		first = [2]time.Time{times.Next, afterNext}
 	}
-	stored := j.Spec()
+	stored := j.Spec
 	if t := c.tracker.find(j.Key); t != nil && !t.hasBegun() {
 		stored.Bounds.StartAt = j.policy.Start // so the job's ticks do not count from this run on
 	}

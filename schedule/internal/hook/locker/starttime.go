@@ -21,8 +21,8 @@ func (j Job) firstOwedTime(now time.Time) time.Time {
 	if !j.hasFixedTimes() || start.IsZero() {
 		return start
 	}
-	sp := j.Spec()
-	if slices.EqualFunc(sp.NextTimes(now, 1), sp.NextTimes(start.Add(-1), 1), time.Time.Equal) {
+	next := j.Spec.NextTimes(now, 1)
+	if slices.EqualFunc(next, j.Spec.NextTimes(start.Add(-1), 1), time.Time.Equal) {
 		return time.Time{}
 	}
 	return start
@@ -30,9 +30,8 @@ func (j Job) firstOwedTime(now time.Time) time.Time {
 
 // hasFixedTimes reports whether the job's ticks are the same for any start time.
 func (j Job) hasFixedTimes() bool {
-	sp := spec.Spec{Schedule: j.schedule}
-	countsFromStart := j.policy.Interval != 0 || sp.Stride() > 1
-	return !countsFromStart && !j.policy.OnlyRecorded && !sp.IsOneTime()
+	countsFromStart := j.policy.Interval != 0 || j.Spec.Stride() > 1
+	return !countsFromStart && !j.policy.OnlyRecorded && !j.Spec.IsOneTime()
 }
 
 // withoutExtraStart drops the first of a job's run times if only its start time makes gocron run it
@@ -40,7 +39,7 @@ func (j Job) hasFixedTimes() bool {
 func (j Job) withoutExtraStart(times []time.Time) []time.Time {
 	first := times[0]
 	beginsAtStart := len(times) > 1 && first.Equal(j.policy.Start)
-	if beginsAtStart && j.hasFixedTimes() && !j.Spec().Has(first) {
+	if beginsAtStart && j.hasFixedTimes() && !j.Spec.Has(first) {
 		return times[1:]
 	}
 	return times

@@ -45,7 +45,7 @@ func (g *Group) Jobs() (jobs []JobInfo) {
 			continue
 		}
 		info := JobInfo{Name: name, Tags: slices.Clone(j.bound.Handle.Tags()),
-			Schedule: j.bound.Spec().Description(), Running: g.config.Running.Has(name)}
+			Schedule: j.bound.Spec.Description(), Running: g.config.Running.Has(name)}
 		if next := j.upcoming(); len(next) > 0 {
 			info.Next = next[0].UTC()
 		}

@@ -14,7 +14,7 @@ import (
 // replica sees the record, and gives up. If this replica also gave up on seeing the record, no
 // replica would run the tick.
 //
-// All Claimers of a Scheduler or Locker share one Abandoned, so that the tokens outlive a job that
+// All Claimers of a Replica share one Abandoned, so that the tokens outlive a job that
 // is removed and added again. The zero value is empty.
 type Abandoned struct {
 	mu      sync.Mutex // guards the fields below

@@ -65,9 +65,9 @@ func clientOn(t *testing.T, config redlock.Config, nodes ...redisnode.Node) *red
 
 func newClaimer(client *redlock.Client) *Claimer {
 	access := backend.Open(client)
-	return &Claimer{Access: &access, Job: "job", Window: NewWindow(access.NodeTimeout),
-		Abandoned: new(Abandoned),
-		Now:       func() time.Time { return access.Clock.Now().Time() }}
+	return &Claimer{Job: "job", Replica: &Replica{Access: &access,
+		Window: NewWindow(access.NodeTimeout),
+		Now:    func() time.Time { return access.Clock.Now().Time() }}}
 }
 
 // tickAt returns a tick of a job that runs every minute.

@@ -49,7 +49,7 @@ func (c *Claimer) ClaimLate(ctx context.Context, newest Tick, urgency Urgency) *
 	c.lateClaims.Add(1)
 	for began := time.Now(); ; {
 		ttl, sentAt := c.claimTTL(maxBaseTTL), time.Now()
-		request := c.newRequest(newest.ID(), newest.RecordTTL(), ttl, time.Time{})
+		request := c.newRequest(newest, ttl, time.Time{})
 		request.Token = c.Causes.addTo(request.Token)
 		out := c.acquire(ctx, request)
 		// Claim again with a longer TTL if the nodes have turned out to be slow. Suppose that the

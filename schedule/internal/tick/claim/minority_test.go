@@ -206,8 +206,7 @@ func TestOneJobFindsSlowNodesForAll(t *testing.T) {
 		const trip = 600 * ms
 		first := n.replica(trip, trip, trip)
 		first.mustWinNext(n.T)
-		second := &Claimer{Access: first.Access, Job: "second", Now: first.Now, Window: first.Window,
-			Abandoned: first.Abandoned}
+		second := &Claimer{Replica: first.Replica, Job: "second"}
 		if took := second.mustWinNext(n.T); took > 3*trip {
 			n.Errorf("the claim took %v, want three round trips", took)
 		}
@@ -217,7 +216,7 @@ func TestOneJobFindsSlowNodesForAll(t *testing.T) {
 func TestOwedClaimIsNotOutdatedByAnotherClaim(t *testing.T) {
 	withFixture(t, func(t *testing.T, f *fixture) {
 		tick := tickAt(time.Now())
-		f.a.acquire(t.Context(), f.a.newRequest(tick.ID(), tick.RecordTTL(), time.Second, time.Time{}))
+		f.a.acquire(t.Context(), f.a.newRequest(tick, time.Second, time.Time{}))
 		const late = true
 		if _, err := f.b.ClaimOwed(t.Context(), tick, 1, ledger.Runs{}, late); err != nil {
 			t.Errorf("got %v, want the tick once the other claim has expired", err)

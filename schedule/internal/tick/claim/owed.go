@@ -43,7 +43,7 @@ func (c *Claimer) ClaimOwed(
 	waited, newest := false, seen.NewestToken(t.At)
 	g, err := c.retry(ctx, t, c.owedClaimTime(), func(deadline time.Time) result {
 		ttl := c.claimTTL(maxBaseTTL)
-		out := c.acquire(ctx, c.newRequest(t.ID(), t.RecordTTL(), ttl, deadline))
+		out := c.acquire(ctx, c.newRequest(t, ttl, deadline))
 		defer out.Abandon()
 		// mayHaveRun decides whether to call ranSince, which costs a read. A first attempt needs
 		// that read only if some node has a record of the tick. Suppose that this replica loads the

@@ -163,14 +163,14 @@ func (c *Claimer) ClaimManual(ctx context.Context, req jobscript.Control, t Tick
 func (c *Claimer) acquireForRequest(
 	ctx context.Context, req jobscript.Control, t Tick, deadline time.Time,
 ) (jobstore.Outcome, ledger.RequestDecision) {
-	claim := c.newRequest(t.ID(), t.RecordTTL(), c.claimTTL(maxBaseTTL), deadline)
-	claim.Token = ledger.RequestOwner(c.newToken(t.Offset, req.Kind == jobscript.ControlRerun), req)
-	claim.Token = t.origin.AddTo(claim.Token)
+	claim := c.newRequest(t, c.claimTTL(maxBaseTTL), deadline)
+	token := c.newToken(t, t.Offset, req.Kind == jobscript.ControlRerun)
+	claim.Token = t.origin.AddTo(ledger.RequestOwner(token, req))
 	out := c.acquire(ctx, claim)
 	d := ledger.DecideRequest(req, out.Reads, c.IsAbandoned)
 	// While nodes are being added, a replica with the previous list of nodes may serve the request.
 	// Its record can be on too few nodes for a majority of the new list, and the joining nodes are
-	// never read. The request would then stay undecided, so it counts as taken. Claimer.decide has
+	// never read. The request would then stay undecided, so it counts as taken. ledger.DecideTry has
 	// the same rule for ticks, with an example.
 	if joining := c.Access.Nodes.Joining(); joining != 0 && d.Verdict == ledger.RequestUndecided {
 		if owner := ledger.RequestBlocker(req, out.Reads, joining, c.IsAbandoned); owner != "" {

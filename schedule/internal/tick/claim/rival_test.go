@@ -156,10 +156,7 @@ func TestRivalThatReadsASilentNodeDelaysNoOtherJob(t *testing.T) {
 	withNetwork(t, func(n *network) {
 		n.nodes = append(n.nodes, fakenode.New("d:1"), fakenode.New("e:1"))
 		owner, rival := n.replica(ms, ms, ms, ms, ms), n.replica(ms, ms, ms, ms, ms)
-		onRival := func(job string) *Claimer {
-			return &Claimer{Access: rival.Access, Job: job, Window: rival.Window,
-				Abandoned: rival.Abandoned, Now: rival.Now}
-		}
+		onRival := func(job string) *Claimer { return &Claimer{Replica: rival.Replica, Job: job} }
 		const jobs = 50
 		tick := tickAt(time.Now())
 		for i := range jobs {

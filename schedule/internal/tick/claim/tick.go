@@ -145,17 +145,6 @@ func (t Tick) RecordTTL() time.Duration {
 	return max(ttl, 2*t.Next.Sub(t.At)+t.Grace)
 }
 
-// tooLate reports whether Grace has expired by the clocks of a majority of the nodes.
-func (t Tick) tooLate(reads []vote.Read, majority int) bool {
-	late := 0
-	for _, r := range reads {
-		if r.Answered && r.Time > t.local.Add(t.Grace).UnixMilli() {
-			late++
-		}
-	}
-	return late >= majority
-}
-
 // soonDueOn returns the nodes whose clocks were behind the tick's scheduled time by less than d
 // when they answered the claim.
 //

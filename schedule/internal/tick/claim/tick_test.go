@@ -3,8 +3,6 @@ package claim
 import (
 	"testing"
 	"time"
-
-	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
@@ -59,32 +57,6 @@ func TestRecordTTLSpansTwoIntervals(t *testing.T) {
 	}
 	if got := NewTick(noon, time.Time{}, 0).RecordTTL(); got != MinRecordTTL {
 		t.Errorf("one time: got %v, want %v", got, MinRecordTTL)
-	}
-}
-
-func TestTooLateNeedsMajority(t *testing.T) {
-	t.Parallel()
-	tick := NewTick(noon, noon.Add(time.Second), 0)
-	inTime := tick.Next.UnixMilli()
-	late := inTime + 1
-	for _, c := range []struct {
-		name  string
-		times []int64 // 0 means no answer
-		want  bool
-	}{
-		{"all in time", []int64{inTime, inTime, inTime}, false},
-		{"one fast clock", []int64{late, inTime, inTime}, false},
-		{"two of three", []int64{late, late, inTime}, true},
-		{"two answers of five", []int64{late, late, 0, 0, 0}, false},
-		{"three answers of five", []int64{late, late, late, 0, 0}, true},
-	} {
-		var reads []vote.Read
-		for _, at := range c.times {
-			reads = append(reads, vote.Read{Answered: at != 0, Time: at})
-		}
-		if got := tick.tooLate(reads, vote.Majority(len(reads))); got != c.want {
-			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
-		}
 	}
 }
 

@@ -220,10 +220,9 @@ func (s *scene) addJob(client *redlock.Client, scanner *Scanner, o options) *rep
 		spec.MaxDefaultGrace)
 	j := &Job{Host: host, Spec: &sp, Added: access.Clock.Now(), CatchUp: o.catchUp, Row: o.row,
 		MaxRunTime: o.maxRunTime, Ticks: claim.Template{Recorder: recorder},
-		Claimer: &claim.Claimer{Access: access, Job: "job", Now: time.Now, Offset: o.bounds.Offset,
-			MaxAttempts: o.attempts, AllowOverlap: o.overlap, WaitForRun: o.wait,
-			StoresResults: !o.noHistory, Window: claim.NewWindow(access.NodeTimeout),
-			Abandoned: new(claim.Abandoned)}}
+		Claimer: &claim.Claimer{Job: "job", Offset: o.bounds.Offset, MaxAttempts: o.attempts,
+			AllowOverlap: o.overlap, WaitForRun: o.wait, Replica: &claim.Replica{Access: access,
+				Now: time.Now, Window: claim.NewWindow(access.NodeTimeout)}}}
 	if o.set != nil {
 		o.set(j)
 	}
