@@ -25,6 +25,8 @@
 // two steps, so that a tick has no record while it waits for the run lock. That order is for manual
 // runs, reruns, the ticks of a job with a checkpoint, and ticks that may wait for the previous run.
 //
+// The scenes in testdata show these steps under faults, and need no code.
+//
 // A try that fails is repeated from step 1 while the tick has time left. unfinished.go explains
 // what happens if a commit gets no answer, and timing.go has all waits and their reasons.
 //
