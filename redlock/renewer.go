@@ -4,6 +4,8 @@ import (
 	"container/heap"
 	"sync"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/indexheap"
 )
 
 // A renewer renews and expires all held locks of a client. It uses one timer for all of them, and
@@ -174,29 +176,9 @@ func (r *renewer) close() []*Lock {
 }
 
 // lockHeap orders locks by their due time, and keeps Lock.index up to date.
-type lockHeap []*Lock
+type lockHeap = indexheap.Heap[*Lock, byDueTime]
 
-func (h lockHeap) Len() int           { return len(h) }
-func (h lockHeap) Less(i, j int) bool { return h[i].due < h[j].due }
-func (h lockHeap) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].index = i
-	h[j].index = j
-}
+type byDueTime struct{}
 
-// Push implements heap.Interface.
-func (h *lockHeap) Push(x any) {
-	l := x.(*Lock)
-	l.index = len(*h)
-	*h = append(*h, l)
-}
-
-// Pop implements heap.Interface.
-func (h *lockHeap) Pop() any {
-	last := len(*h) - 1
-	l := (*h)[last]
-	(*h)[last] = nil
-	*h = (*h)[:last]
-	l.index = -1
-	return l
-}
+func (byDueTime) Less(a, b *Lock) bool        { return a.due < b.due }
+func (byDueTime) SetIndex(l *Lock, index int) { l.index = index }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/indexheap"
 )
 
 // defaultSize is the number of slots if the user sets no limit. Only catch-up runs and jobs with a
@@ -226,32 +228,13 @@ func (p *Pool) OldestWait(job string) (Wait, bool) {
 	return Wait{At: s.request.At, Waited: time.Since(s.since)}, true
 }
 
-// A queue implements heap.Interface for the Slots that wait.
-type queue []*Slot
+// A queue is a heap of the Slots that wait.
+type queue = indexheap.Heap[*Slot, byPlace]
 
-func (q queue) Len() int { return len(q) }
+type byPlace struct{}
 
-func (q queue) Less(i, j int) bool {
-	a, b := q[i], q[j]
+func (byPlace) Less(a, b *Slot) bool {
 	return cmp.Or(a.request.Place.Compare(b.request.Place), cmp.Compare(a.number, b.number)) < 0
 }
 
-func (q queue) Swap(i, j int) {
-	q[i], q[j] = q[j], q[i]
-	q[i].index = i
-	q[j].index = j
-}
-
-func (q *queue) Push(x any) {
-	s := x.(*Slot)
-	s.index = len(*q)
-	*q = append(*q, s)
-}
-
-func (q *queue) Pop() any {
-	last := len(*q) - 1
-	s := (*q)[last]
-	s.index = -1
-	*q = slices.Delete(*q, last, last+1)
-	return s
-}
+func (byPlace) SetIndex(s *Slot, index int) { s.index = index }
