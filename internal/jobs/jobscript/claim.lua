@@ -68,8 +68,8 @@ local function neverSpread(listed, plan, former)
 end
 
 -- periodRecord returns the newest record that the tick's period has with another offset, and how
--- much earlier, in ms, the period can have run. The descriptions matter only for records that have
--- no offset, or that the node has lost.
+-- much earlier, in ms, the period can have run. The descriptions matter only for records that the
+-- node has lost, and for those of the stored formats 1 to 4, which have no offset.
 local function periodRecord(hash, listed, plan, former, ours)
   if ours == 0 and neverSpread(listed, plan, former) then return false, 0 end
   local offsets, lead = describedOffsets(plan, former, ours)
@@ -95,7 +95,7 @@ local function claim(lock, hash, owner, proposal)
   -- A request runs whatever its period did, and a checkpoint decides by itself.
   local ours, lead = string.sub(owner, -2) == '.c' and offsetOf(owner), 0
   if ours and not fields[2] then
-    -- A hash can have the field gone without offsets. Its records then show the offsets.
+    -- A hash of stored format 5 has the field gone without offsets. Its records show them.
     local listed = fields[6] or fields[3] and storedOffsets(hash) or ''
     fields[2], lead = periodRecord(hash, listed, fields[4], fields[5], ours)
   end
