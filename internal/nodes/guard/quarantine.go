@@ -72,7 +72,8 @@ func (g *Group) QuarantineReason(left time.Duration) string {
 		switch {
 		case !quarantined:
 		case first:
-			common, first = cause, false
+			common = cause
+			first = false
 		case cause != common:
 			common = fault.FailoverOrNewData
 		}

@@ -53,12 +53,9 @@ func (g *Guard) CachedReport(writeErr error) NodeReport {
 func (g *Guard) Report(refusal error) NodeReport {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	r, now, status := NodeReport{Reachable: true}, g.now(), g.state.Status()
-	r.ServerInfo = g.info.cached().details
-	r.Warnings = g.warnings()
-	r.GuardOff = status.Off
-	r.Err = cmp.Or(refusal, g.keyHook.refusal())
-	r.MaxTTL = status.MaxTTL
+	now, status := g.now(), g.state.Status()
+	r := NodeReport{Reachable: true, ServerInfo: g.info.cached().details, Warnings: g.warnings(),
+		GuardOff: status.Off, Err: cmp.Or(refusal, g.keyHook.refusal()), MaxTTL: status.MaxTTL}
 	r.StopsAfterFailover = status.StopsAfterFailover || hasNoSpare(r.ServerInfo)
 	r.Server = g.lastServer()
 	r.Offset, _ = g.clock.offset(now)

@@ -31,7 +31,8 @@ func (g *Group) Gather(ctx context.Context, all Gathering) (returned vote.Set, s
 	if all.Detach {
 		canceled = ctx.Done()
 	}
-	began, done, ok := time.Now(), make(chan int, g.Len()), make([]bool, g.Len())
+	began := time.Now()
+	done, ok := make(chan int, g.Len()), make([]bool, g.Len())
 	for node := range all.Nodes.All() {
 		go func() {
 			ok[node] = all.Call(ctx, node)

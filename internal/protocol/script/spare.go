@@ -25,7 +25,9 @@ var Free = New(Release.Name, Release.WithSpares.Text, Release.Keys+1)
 func UsesSpares(s *Script) {
 	s.WithSpares = New(s.Name, spareText+s.Text, s.Keys)
 	plain := New(s.Name, noSparesText+s.Text, s.Keys)
-	s.Text, s.SHA, s.Arg = plain.Text, plain.SHA, plain.Arg
+	s.Text = plain.Text
+	s.SHA = plain.SHA
+	s.Arg = plain.Arg
 	if s.Many != nil {
 		UsesSpares(&s.Many.Script)
 	}

@@ -100,7 +100,9 @@ func (w *primaryWatch) lastDialErr() error {
 // the result has no advice about it.
 func (w *primaryWatch) explain(err error) error {
 	w.mu.Lock()
-	addr, dialErr, asking := w.addr, w.dialErr, w.asking
+	addr := w.addr
+	dialErr := w.dialErr
+	asking := w.asking
 	w.mu.Unlock()
 	if addr == "" || diagnosis.IsSentinelFailure(err) || !isGone(err) {
 		return nil

@@ -129,7 +129,8 @@ func splitAddr(addr string) (p addrParts) {
 	p.scheme, p.rest = cutScheme(addr)
 	isPath := strings.EqualFold(p.scheme, "unix://") && strings.HasPrefix(p.rest, "/")
 	if userinfo, rest, found := strings.CutLast(p.rest, "@"); found && !isPath {
-		p.userinfo, p.rest = userinfo, rest
+		p.userinfo = userinfo
+		p.rest = rest
 		if p.scheme == "" {
 			p.scheme, p.rest = cutScheme(p.rest)
 			p.userWithoutScheme = true
