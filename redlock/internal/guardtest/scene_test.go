@@ -51,7 +51,7 @@ func (s *admitScene) input(words []string) {
 	case "sentinels":
 		s.sentinels = words
 	case "restart":
-		s.server.Restart()
+		s.server.Reboot()
 	case "restart-empty":
 		s.server.RestartEmpty()
 	case "flush":

@@ -42,6 +42,7 @@ type scene struct {
 	nodes    *redlocktest.Quorum
 	replicas map[string]*replica
 	operator *replica // never cut off
+	pausedAt time.Time
 }
 
 // at returns a time on the first day of a bubble.
@@ -69,7 +70,7 @@ func (s *scene) input(words []string) {
 	case actor == "nodes":
 		s.begin(len(words[1]))
 	case actor == "pause" || actor == "resume":
-		s.setPause(actor)
+		s.setPause(words)
 	case s.replicas[actor] != nil:
 		s.replicas[actor].input(words[1], words[2:])
 	default:
@@ -112,14 +113,16 @@ func (s *scene) fail(node *redlocktest.Node, how []string) {
 	s.printRecords()
 }
 
-func (s *scene) setPause(action string) {
+func (s *scene) setPause(words []string) {
 	now := time.Now()
-	pause := jobscript.Control{Kind: jobscript.ControlPause, Job: job, Version: now.UnixMicro(),
-		Since: must(at("02:59:50")).UnixMilli()}
-	if action == "resume" {
+	pause := jobscript.Control{Kind: jobscript.ControlPause, Job: job, Version: now.UnixMicro()}
+	if words[0] == "pause" {
+		s.pausedAt = must(at(words[2]))
+	} else {
 		pause.Until = now.UnixMilli()
 		pause.Expires = now.Add(time.Hour).UnixMilli()
 	}
+	pause.Since = s.pausedAt.UnixMilli()
 	must(s.operator.claimer.Access.Store.WriteControls(s.Context(), pause))
 }
 
