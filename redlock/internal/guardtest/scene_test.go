@@ -51,6 +51,8 @@ func (s *admitScene) input(words []string) {
 	case "sentinels":
 		s.sentinels = words
 	case "restart":
+		s.server.Restart()
+	case "reboot":
 		s.server.Reboot()
 	case "restart-empty":
 		s.server.RestartEmpty()
