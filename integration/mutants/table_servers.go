@@ -264,6 +264,15 @@ var serverMutants = []Mutant{
 		Run:     "^TestAnEntryIsUntriedUntilItAnswersOrSeemsGone$",
 	},
 	{
+		Name:    "dead entries: a lone primary is advised to reset the sentinels",
+		Rule:    "a stop names a remedy that ends it",
+		File:    "internal/nodes/guard/dataset/replicaset.go",
+		Old:     "!s.isCluster() && state.Replicas > 0",
+		New:     "!s.isCluster()",
+		Package: "./redlock/internal/guardtest",
+		Run:     "^TestALonePrimaryThatRestartsWithItsDataNamesARemedyThatWorks$",
+	},
+	{
 		Name:    "dead entries: an old list decides",
 		Rule:    "the list is read again before its number is stored",
 		File:    "internal/nodes/guard/dataset/listing.go",
