@@ -119,6 +119,22 @@ func TestNodesThatReturnAtTheEndOfTheLeaseCostNoTick(t *testing.T) {
 	}
 }
 
+// The leader's clock jumps during the dry run, as after a suspend. That ends the lease's validity,
+// but the nodes still have its keys.
+func TestALeaseThatEndsDuringTheDryRunCostsNoTick(t *testing.T) {
+	t.Parallel()
+	inElection(t, "beside a standby", func(e *election) {
+		const roundTrip = 100 * time.Millisecond
+		e.sleepUntil(2 * time.Second) // so that no renewal is due at 1:00
+		leader, _ := e.join(), e.join()
+		e.delay(roundTrip)
+		e.sleepUntil(time.Minute + 3*roundTrip/4)
+		e.nodes.StepClock(leader.client, redlock.DefaultTTL)
+		e.sleepUntil(100 * time.Second)
+		e.want(1, "tick started late")
+	})
+}
+
 // The nodes store the first mark of a term, and fall silent for 14 s before their replies arrive.
 func TestAMarkThatWasStoredButNotConfirmedIsReported(t *testing.T) {
 	t.Parallel()

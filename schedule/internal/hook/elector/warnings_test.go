@@ -167,20 +167,3 @@ func TestAnExpiredLeaseWarnsOnlyOfTicksThatWereLeftToItsHolder(t *testing.T) {
 		e.wantDoubtsOf(standby, 1)
 	})
 }
-
-// The standby's guard is longer than the job's interval, so it suspects a queue at each tick.
-func TestADeployWarnsOfNoTickThatRanLongBefore(t *testing.T) {
-	t.Parallel()
-	inElection(t, "with a guard of 2 s", func(e *election) {
-		e.opts = options{schedule.WithGuard(2 * time.Second)}
-		e.crontab("* * * * * *")
-		leader, standby := e.join(), e.join()
-		e.nodes.StepClock(standby.client, -time.Millisecond)
-		e.sleepUntil(90700 * time.Millisecond)
-		e.ok(leader.Close())
-		e.sleepUntil(95 * time.Second)
-		if got := e.log.Lines("since=2000-01-01T00:00:"); len(got) > 0 {
-			e.Errorf("got %q, want no warning of the first minute", got)
-		}
-	})
-}

@@ -68,3 +68,19 @@ func TestANewLeaderWarnsOfTheTicksThatItsWaitAsAStandbyHasDropped(t *testing.T) 
 		}
 	}
 }
+
+// The standby has suspected a queue at two ticks, a minute apart. The leader has started both.
+func TestADeployWarnsOfNoTickBeforeTheLastMark(t *testing.T) {
+	t.Parallel()
+	const last = tick + time.Minute
+	r := newReplica()
+	r.noteQueue(r.ask("job"))
+	r.pass(time.Minute)
+	r.noteQueue(r.ask("job"))
+	r.Observe(r.now, "term", 10*s)
+	r.Learn([]Node{{Holder: "term", By: "old", Mark: last, Asked: last, Since: s}}, "term")
+	want := []Report{{Since: last - guard, Until: last, Reason: errChanged}}
+	if got := r.Reports(); !slices.Equal(got, want) {
+		t.Errorf("got the warnings %+v, want %+v", got, want)
+	}
+}
