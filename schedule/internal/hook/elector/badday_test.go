@@ -153,7 +153,7 @@ func TestTheLogOfABadDay(t *testing.T) {
 	t.Parallel()
 	const (
 		takeover = "after the lease expired|tick lost"
-		outage   = takeover + "|node is failing|quorum lost|lock lost|not confirmed a run's result"
+		outage   = takeover + "|node is failing|quorum lost|(lock|lease) lost|a run's result"
 		loss     = outage + "|may not have run|tick not run on this replica|tick missed"
 	)
 	events := []struct {
