@@ -19,7 +19,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// maxLine is the length of the longest log line that a reader on call should get.
+// maxLine is the length of the longest log line that a reader on call should get, without its time.
 const maxLine = 400
 
 // A badDay is a service under an Elector or under NewScheduler. Each minute it has a quick job,
@@ -132,6 +132,7 @@ func (d *badDay) checkLog(r *dayReplica, event string, warnings *regexp.Regexp) 
 	d.Logf("%s, on %s:\n%s", event, r.name, text)
 	seen := make(map[string]bool)
 	for line := range strings.Lines(text) {
+		_, line, _ = strings.Cut(line, " ")
 		subject := logSubject.FindString(line)
 		isWarning := strings.Contains(line, "level=WARN")
 		switch {
