@@ -56,7 +56,7 @@ func (d *badDay) start() {
 		var locker *schedule.Locker
 		locker, err = schedule.NewLocker(r.client)
 		d.ok(err)
-		scheduler, err = locker.NewScheduler()
+		scheduler, err = locker.NewScheduler(gocron.WithLocation(time.UTC))
 	}
 	d.ok(err)
 	_, err = scheduler.NewJob(d.when(), gocron.NewTask(func() {}), gocron.WithName("report"))
