@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"io"
 	"strings"
 	"testing"
@@ -36,7 +37,7 @@ func TestSuitesPrintTheirTables(t *testing.T) {
 			tc.run.libraries = libs
 			err := tc.run.measure(t.Context(), suite, &out, io.Discard)
 			words := strings.Join(strings.Fields(out.String()), " ")
-			if err != nil || !strings.Contains(words, tc.want) {
+			if (err != nil && !errors.Is(err, errNotStarted)) || !strings.Contains(words, tc.want) {
 				t.Errorf("got %v and\n%s\nwant a table with %q", err, &out, tc.want)
 			}
 		})
@@ -76,6 +77,28 @@ func TestRunsAreCountedByTick(t *testing.T) {
 	runs.add(schedule.Tick{Job: "a"})
 	if s := runs.summary(); s.missing != 1 || s.repeated != 1 {
 		t.Errorf("got %+v, want 1 missing and 1 repeated", s)
+	}
+}
+
+func TestABurstFailsUnlessEachJobStartsOnce(t *testing.T) {
+	t.Parallel()
+	once := burstTick{runs: runSummary{longest: time.Second}}
+	if err := checkStarts([]burstTick{once, once}); err != nil {
+		t.Error(err)
+	}
+	for _, runs := range []runSummary{{missing: 1}, {repeated: 1}} {
+		if checkStarts([]burstTick{once, {runs: runs}}) == nil {
+			t.Errorf("got no error for %+v", runs)
+		}
+	}
+}
+
+func TestAHookGainsNothingByLeavingJobsOut(t *testing.T) {
+	t.Parallel()
+	c := burstCase{interval: 2 * time.Second}
+	ticks := []burstTick{{runs: runSummary{longest: time.Millisecond, missing: 999}}}
+	if got := c.lastStarts(ticks).Median; got != c.interval {
+		t.Errorf("got a last start after %v, want %v", got, c.interval)
 	}
 }
 

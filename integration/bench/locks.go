@@ -88,8 +88,10 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 			" follows %v of idleness. \"1 ms away\" adds that round trip in a dialer, so all"+
 			" libraries get go-redis clients. These have a connection for each caller, except"+
 			" for \"own client\" and \"default pool\". In a \"busy\" case, %d goroutines for each"+
-			" processor compute without a pause, a dialer makes each reply wait for a processor as"+
-			" on a network, turns are %d times as long, and the time is the median operation's.",
+			" processor compute without a pause, and a dialer makes each reply wait for a processor"+
+			" as on a network, again with go-redis clients. Its time is that of the median operation"+
+			" that succeeded. Its turns are %d times as long, because quorumlock is slower in the"+
+			" first seconds of such a load.",
 			r.duration, r.rounds, loneTurn, occasional, busyPerProcessor, busyTurns),
 	}
 	durable, err := r.startNodes(ctx, 1,
