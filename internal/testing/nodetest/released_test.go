@@ -93,9 +93,15 @@ func replay(t *testing.T, client *redis.Client, seed int, version *strings.Repla
 	r.spares = r.IntN(3) == 0
 	r.do("FLUSHALL")
 	r.do("HSET", r.jobs[0].Node, "id", identityA, "since", pick(r, 1, longToken-600e6))
+	if seed%6 == 1 { // the node has restarted with its data, and has begun to evict
+		r.do("HSET", r.jobs[0].Node, "kept", 5, "evicts", longToken-300e6)
+	}
 	r.do("SET", "running", r.owner())
 	r.storeJob(r.jobs[0], historySizes[seed%len(historySizes)])
 	r.storeJob(r.jobs[1], r.IntN(30))
+	if seed == 3 { // the second job does not fit into a reply
+		r.do("HSET", r.jobs[1].Hash, "zones", strings.Repeat("z", 384<<10))
+	}
 	steps := []string{r.read(1000, "open")}
 	for range 20 {
 		step := pick(r, r.commit, r.commit, r.result, r.claim, r.readSome, r.readSome)()
