@@ -1,5 +1,5 @@
-// Package notify runs user callbacks in order, away from the code that triggers them: a slow
-// callback must not delay the end of a lock.
+// Package notify passes signals between goroutines without blocking. A [Queue] runs user callbacks
+// in order, away from the code that triggers them: a slow callback must not delay the end of a lock.
 //
 // The package imports no other package of this module.
 package notify

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
+	"github.com/quorumlock/quorumlock/internal/notify"
 	"github.com/quorumlock/quorumlock/internal/sealed"
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/internal/operator/inspect"
@@ -73,11 +74,4 @@ func (r *replica) inactiveReason() string {
 	return ""
 }
 
-func (r *replica) isClientClosed() bool {
-	select {
-	case <-r.Done:
-		return true
-	default:
-		return false
-	}
-}
+func (r *replica) isClientClosed() bool { return notify.IsClosed(r.Done) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/notify"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -55,10 +56,8 @@ func (s *sender) isAlone(r *Request) bool {
 func (s *sender) takeIfAlone(r *Request) *sentBatch {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
-	select {
-	case <-s.m.stopped: // interrupt may have been called already
+	if notify.IsClosed(s.m.stopped) { // interrupt may have been called already
 		return nil
-	default:
 	}
 	if !s.isAlone(r) {
 		return nil

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/notify"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
@@ -61,14 +62,7 @@ func (l *redisListener) change(channel string, change channelChange) {
 	l.mu.Lock()
 	l.changes[channel] = change
 	l.mu.Unlock()
-	l.signal()
-}
-
-func (l *redisListener) signal() {
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	notify.Wake(l.wake)
 }
 
 // Close stops both goroutines.

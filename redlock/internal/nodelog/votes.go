@@ -10,6 +10,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/nodes/guard/dataset"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
+	"github.com/quorumlock/quorumlock/internal/notify"
 	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -122,10 +123,8 @@ func (l *Log) checkVotes(reported, failed vote.Set) (change voteChange) {
 	v := &l.votes
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	select {
-	case <-l.cfg.Closing:
+	if notify.IsClosed(l.cfg.Closing) {
 		return change
-	default:
 	}
 	v.known |= reported | l.nodes.Joining()
 	v.failed |= failed

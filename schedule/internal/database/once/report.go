@@ -9,6 +9,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
+	"github.com/quorumlock/quorumlock/internal/notify"
 )
 
 const (
@@ -62,10 +63,7 @@ func (r *reporter) look(j *Job, at time.Time) {
 		r.running = true
 		go r.run(r.driver.config.Claims)
 	}
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	notify.Wake(r.wake)
 }
 
 // run reports until no job is left to look at, or until ctx ends.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
+	"github.com/quorumlock/quorumlock/internal/notify"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/backend"
@@ -121,12 +122,10 @@ func (r *tracker) pass() {
 
 // validJobs is JobList.ValidJobs, but alive is also false once the client is closed.
 func (r *tracker) validJobs() (jobs map[Key]Job, alive bool) {
-	select {
-	case <-r.access.Done:
+	if notify.IsClosed(r.access.Done) {
 		return nil, false
-	default:
-		return r.list.ValidJobs()
 	}
+	return r.list.ValidJobs()
 }
 
 // untilClientCloses returns a context that ends when the client starts closing.

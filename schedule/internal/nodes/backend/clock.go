@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
+	"github.com/quorumlock/quorumlock/internal/notify"
 )
 
 const (
@@ -69,10 +70,7 @@ func (c *NodeClock) now() time.Time {
 		return local.Time()
 	}
 	if c.wallClockMoved(local) {
-		select {
-		case c.resync <- struct{}{}:
-		default:
-		}
+		notify.Wake(c.resync)
 	}
 	return time.Unix(0, int64(local.Mono+c.offset))
 }

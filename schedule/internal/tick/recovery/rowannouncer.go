@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
+	"github.com/quorumlock/quorumlock/internal/notify"
 )
 
 // restartCheckInterval is the time between two checks for a restarted node. A check sends nothing.
@@ -39,10 +40,7 @@ func (a *RowAnnouncer) update(change func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	change()
-	select {
-	case a.wake <- struct{}{}:
-	default:
-	}
+	notify.Wake(a.wake)
 }
 
 // Run announces rows until ctx ends. It works through a list of all rows (rowRound), which can take

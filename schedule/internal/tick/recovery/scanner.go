@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
+	"github.com/quorumlock/quorumlock/internal/notify"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/backend"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/slots"
 )
@@ -101,10 +102,7 @@ func (s *Scanner) Wake() {
 	if s.config.OnWake != nil {
 		s.config.OnWake()
 	}
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	notify.Wake(s.wake)
 }
 
 // Pass scans those jobs whose next scan is due, and returns the time to wait until the next pass.
