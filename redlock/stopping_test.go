@@ -110,7 +110,7 @@ func TestAnExitDuringWorkBlocksTheNameOnlyBriefly(t *testing.T) {
 }
 
 // closeDuringWork closes a client under n calls of Do, which go on until the test ends.
-func closeDuringWork(f *fixture.Fake, u *fixture.User, n int) {
+func closeDuringWork(f *fixture.Fake, u *fixture.User, n int, opts ...redlock.LockOption) {
 	end := make(chan struct{})
 	var calls sync.WaitGroup
 	f.Cleanup(func() { close(end); calls.Wait() })
@@ -119,7 +119,7 @@ func closeDuringWork(f *fixture.Fake, u *fixture.User, n int) {
 			_ = u.Do(context.Background(), fmt.Sprint(i), func(context.Context, *redlock.Lock) error {
 				<-end
 				return nil
-			})
+			}, opts...)
 		})
 	}
 	time.Sleep(100 * time.Millisecond)
@@ -181,6 +181,32 @@ func TestMoreStoppingLocksSurviveTheSameSilence(t *testing.T) {
 	fixture.InBubble(t, 1, func(f *fixture.Fake) {
 		node := f.Nodes[0]
 		closeDuringWork(f, warmUser(f), 300)
+		least := time.Hour
+		for range 100 {
+			synctest.Sleep(10 * time.Millisecond)
+			least = min(least, node.TTL("0"))
+		}
+		for range 100 {
+			if node.TTL("0") > least+10*time.Millisecond {
+				synctest.Sleep(10 * time.Millisecond)
+			}
+		}
+		node.Faults().LoseRequests(func() bool { return true })
+		time.Sleep(1400 * time.Millisecond)
+		node.Faults().Clear()
+		synctest.Sleep(time.Second)
+		if left := node.TTL("0"); left < time.Second {
+			f.Errorf("a key has %v left after the outage, want a renewal", left)
+		}
+	})
+}
+
+// The closing TTL of 375 locks is long, but these locks have a shorter one of their own.
+func TestManyStoppingLocksWithAShortTTLSurviveTheSameSilence(t *testing.T) {
+	t.Parallel()
+	fixture.InBubble(t, 1, func(f *fixture.Fake) {
+		node := f.Nodes[0]
+		closeDuringWork(f, warmUser(f), 375, redlock.WithTTL(2*time.Second))
 		least := time.Hour
 		for range 100 {
 			synctest.Sleep(10 * time.Millisecond)
