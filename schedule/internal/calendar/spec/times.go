@@ -177,8 +177,10 @@ func (p *PastTimes) fill(s *Spec, list gocronx.Lister, from, now time.Time) {
 }
 
 // lookahead returns how many future times are worth their memory, given some consecutive times.
+// Only a Spec from New knows its start time. Any other must look past a start time that lies some
+// ticks ahead, or its scans would find no next tick, and sleep for an hour.
 func (s *Spec) lookahead(times []time.Time) int {
-	if n := len(times); s.calendar != nil && n > 1 && times[n-1].Sub(times[n-2]) > time.Minute {
+	if n := len(times); s.upcoming != nil && n > 1 && times[n-1].Sub(times[n-2]) > time.Minute {
 		return 2
 	}
 	return Lookahead

@@ -194,12 +194,13 @@ func (r *tracker) verifyNewJobs() {
 		}
 	}
 	r.mu.Unlock()
+	now := r.access.Clock.Now().Time()
 	for _, t := range unverified {
 		beforeFirst := t.listed[0].Add(-spec.MinInterval / 2)
-		times := t.Spec.NextTimes(beforeFirst, len(t.listed))
+		times := t.Spec.PastTimes(beforeFirst, now).All()
 		r.mu.Lock()
 		t.verified = true
-		agrees := slices.EqualFunc(t.listed, times,
+		agrees := slices.EqualFunc(t.listed, times[:min(len(times), len(t.listed))],
 			func(a, b time.Time) bool { return a.UnixMilli() == b.UnixMilli() })
 		t.mismatch = !agrees && !t.OnlyRecorded
 		t.Added = r.createdAt // the job counts as added just before its first tick here

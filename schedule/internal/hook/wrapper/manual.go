@@ -94,6 +94,7 @@ func (j *lockedJob) runAgain() error {
 	}
 	plan := j.jobPlan
 	plan.Schedule = gocron.OneTimeJobSchedule{}
+	plan.spec.Schedule = plan.Schedule
 	plan.options = gocronx.WithoutStartTime(plan.options)
 	again := newLockedJob(j.scheduler, plan)
 	again.lastRun = j.lastRun

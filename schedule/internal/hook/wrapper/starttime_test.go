@@ -54,6 +54,29 @@ func TestAStartTimeOfEachBootHidesNoDowntime(t *testing.T) {
 	}
 }
 
+// Only b's scans can notice that a has died, so they must not sleep through the first tick.
+func TestTheFirstTickAfterADistantStartTimeIsScanned(t *testing.T) {
+	t.Parallel()
+	for name, when := range map[string]func() gocron.JobDefinition{
+		"four ticks ahead": everyFiveMinutes, "forty ticks ahead": func() gocron.JobDefinition {
+			return gocron.CronJob("*/30 * * * * *", true)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				a, b := f.program("a"), f.program("b")
+				a.add(when(), time.Minute, f.startAt(20*time.Minute))
+				b.add(when(), 0, f.startAt(20*time.Minute))
+				f.CutBetween(19.99, 20.01, b.Client)
+				f.UntilMinute(20.1)
+				f.Cut(a.Client)
+				f.UntilMinute(22.4)
+				f.WantReports("20 lost")
+			})
+		})
+	}
+}
+
 func TestADailyJobKeepsItsZoneWhateverThatOfItsStartTime(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		east := gocron.WithLocation(time.FixedZone("east", 3600))
