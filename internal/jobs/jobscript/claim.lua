@@ -69,7 +69,8 @@ end
 
 -- periodRecord returns the newest record that the tick's period has with another offset, and how
 -- much earlier, in ms, the period can have run. The descriptions matter only for records that the
--- node has lost, and for those of the stored formats 1 to 4, which have no offset.
+-- node has lost, and for those without an offset: all of the stored formats 1 to 4, and those of
+-- format 5 whose offset is 0.
 local function periodRecord(hash, listed, plan, former, ours)
   if ours == 0 and neverSpread(listed, plan, former) then return false, 0 end
   local offsets, lead = describedOffsets(plan, former, ours)

@@ -1,6 +1,7 @@
 package claim_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -183,9 +184,6 @@ var steps = map[ledger.Step]string{ledger.StepCommit: "FREE", ledger.StepTaken: 
 
 // describeFailure returns why a commit has not led to a run.
 func describeFailure(err error) string {
-	if errors.Is(err, claim.ErrTickTaken) {
-		return "the job is paused"
-	}
 	failure, _ := errors.AsType[*claim.Error](err)
-	return failure.Detail
+	return cmp.Or(failure.Detail, "the job is paused") // the only failure without a detail
 }
