@@ -153,9 +153,9 @@ func (d *badDay) checkLog(r *dayReplica, event string, warnings *regexp.Regexp) 
 func TestTheLogOfABadDay(t *testing.T) {
 	t.Parallel()
 	const (
-		takeover = "after the lease expired|tick lost"
+		takeover = "may not have run|tick lost"
 		outage   = takeover + "|node is failing|quorum lost|(lock|lease) lost|a run's result"
-		loss     = outage + "|may not have run|tick not run on this replica|tick missed"
+		loss     = outage + "|tick not run on this replica|tick missed"
 	)
 	events := []struct {
 		name     string

@@ -3,7 +3,6 @@ package elector_test
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"testing"
 	"time"
 
@@ -113,42 +112,36 @@ func TestEachLostMomentHasOneWarningWhichIsCounted(t *testing.T) {
 	})
 }
 
-func TestAnExpiredLeaseWarnsOnlyOfTicksThatWereLeftToItsHolder(t *testing.T) {
+func TestAnExpiredLeaseHasOneWarning(t *testing.T) {
 	t.Parallel()
 	crash := func(e *election, leader contender) {
 		e.sleepUntil(118 * time.Second)
 		e.cut(leader)
 	}
-	startLeader := func(e *election) contender { // with a log of its own
-		logger := e.config.Logger
-		e.config.Logger = slog.New(slog.DiscardHandler)
-		defer func() { e.config.Logger = logger }()
-		return e.joinAsWorker()
-	}
 	inElection(t, "a crontab starts late", func(e *election) {
-		leader, standby := startLeader(e), e.join()
+		leader, standby := e.joinUnlogged(), e.join()
 		crash(e, leader)
 		e.sleepUntil(170 * time.Second)
 		e.want(2, `level=INFO msg="schedule: tick started late"`)
-		e.wantDoubtsOf(standby, 0)
+		e.wantDoubtsOf(standby, 1)
 	})
 	inElection(t, "a crontab is due again before its late start", func(e *election) {
 		e.crontab("*/2 * * * * *")
-		leader, standby := startLeader(e), e.join()
+		leader, standby := e.joinUnlogged(), e.join()
 		crash(e, leader)
 		e.sleepUntil(170 * time.Second)
 		e.wantDoubtsOf(standby, 1)
 	})
 	inElection(t, "the leader has started only some jobs", func(e *election) {
 		e.sleepUntil(2 * time.Second) // so that no renewal is due at 2:00
-		leader, standby := startLeader(e), e.join()
+		leader, standby := e.joinUnlogged(), e.join()
 		e.sleepUntil(120100 * time.Millisecond)
 		e.cut(leader)
 		e.sleepUntil(170 * time.Second)
 		e.wantDoubtsOf(standby, 1)
 	})
 	inElection(t, "the successor starts after the tick", func(e *election) {
-		crash(e, startLeader(e))
+		crash(e, e.joinUnlogged())
 		e.sleepUntil(121 * time.Second)
 		successor := e.join()
 		e.sleepUntil(170 * time.Second)
@@ -157,13 +150,13 @@ func TestAnExpiredLeaseWarnsOnlyOfTicksThatWereLeftToItsHolder(t *testing.T) {
 	inElection(t, "a call does not wait, and the leader's lease is longer", func(e *election) {
 		e.config.MaxTTL = time.Minute
 		e.opts = options{schedule.WithLeaseTTL(time.Minute)}
-		leader := startLeader(e)
+		leader := e.joinUnlogged()
 		e.opts = nil
 		standby := e.joinWithoutGocron()
 		crash(e, leader)
 		e.sleepUntil(120 * time.Second)
 		_ = standby.IsLeader(context.Background())
 		e.sleepUntil(4 * time.Minute)
-		e.wantDoubtsOf(standby, 1)
+		e.wantOnlyADoubtOf(standby, 2*time.Minute)
 	})
 }

@@ -2,6 +2,8 @@ package ticklog
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -40,4 +42,22 @@ func reasonOfMany(err error) error {
 	general := *round
 	general.Name = ""
 	return safetext.Error(&general)
+}
+
+// WithRefusals adds to a reason the error replies of the nodes in answer, which may be nil. The
+// client logs each unavailable node, but not a full one, which still renews the lease.
+func WithRefusals(reason, answer error) error {
+	round, ok := errors.AsType[*redlock.RoundError](answer)
+	if !ok {
+		return reason
+	}
+	brief := *round
+	brief.Name = ""
+	brief.Errs = slices.DeleteFunc(slices.Clone(round.Errs), func(n *redlock.NodeError) bool {
+		return !errors.As(n, new(interface{ RedisError() }))
+	})
+	if len(brief.Errs) == 0 {
+		return reason
+	}
+	return fmt.Errorf("%w: %w", reason, &brief)
 }
