@@ -139,6 +139,11 @@ func TestAnExpiredLeaseHasOneWarning(t *testing.T) {
 		e.cut(leader)
 		e.sleepUntil(170 * time.Second)
 		e.wantDoubtsOf(standby, 1)
+		warning := e.log.Lines("may not have run")[0]
+		since, err := time.Parse(time.RFC3339, warnedSince.FindStringSubmatch(warning)[1])
+		if e.ok(err); since.Nanosecond() != 0 {
+			e.Errorf("got %s, want a period that has the ticks of its whole first second", warning)
+		}
 	})
 	inElection(t, "the successor starts after the tick", func(e *election) {
 		crash(e, e.joinUnlogged())
