@@ -140,7 +140,7 @@ func TestAnExpiredLeaseHasOneWarning(t *testing.T) {
 		e.sleepUntil(170 * time.Second)
 		e.wantDoubtsOf(standby, 1)
 		warning := e.log.Lines("may not have run")[0]
-		since, err := time.Parse(time.RFC3339, warnedSince.FindStringSubmatch(warning)[1])
+		since, err := time.Parse(time.RFC3339, warnedPeriod.FindStringSubmatch(warning)[1])
 		if e.ok(err); since.Nanosecond() != 0 {
 			e.Errorf("got %s, want a period that has the ticks of its whole first second", warning)
 		}
