@@ -86,7 +86,7 @@ func ParseLists(text string) (ListsReply, error) {
 	if err != nil || len(texts)%4 != 2 || len(texts)/4 > MaxLists {
 		return ListsReply{}, BadReply(text)
 	}
-	valid := len(texts[0]) <= maxNodeName && !strings.ContainsFunc(texts[0], isNotAlphanumeric)
+	valid := nodeName.MatchString(texts[0])
 	age := func(digits string) time.Duration {
 		ms, err := strconv.ParseUint(digits, 10, 42) // 139 years; two such ages fit a Duration
 		valid = valid && err == nil
@@ -104,15 +104,8 @@ func ParseLists(text string) (ListsReply, error) {
 	return reply, nil
 }
 
-// maxNodeName is the length of the longest name that lists.lua accepts for a node.
-const maxNodeName = 32
-
-func isNotAlphanumeric(r rune) bool {
-	isDigit := '0' <= r && r <= '9'
-	isLower := 'a' <= r && r <= 'z'
-	isUpper := 'A' <= r && r <= 'Z'
-	return !isDigit && !isLower && !isUpper
-}
+// nodeName matches the names that lists.lua accepts for a node, and "" for a node without one.
+var nodeName = regexp.MustCompile(`^[0-9A-Za-z]{0,32}$`)
 
 // ParseFindKeys parses the reply of findkeys.lua. The result has one element for each key.
 func ParseFindKeys(text string) ([]bool, error) {

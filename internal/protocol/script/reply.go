@@ -72,32 +72,24 @@ func parseAcquire(text string, queued bool) (Reply, error) {
 	if rest, err = parseNode(&reply, rest); err != nil {
 		return Reply{}, BadReply(text)
 	}
-	switch reply.Letter {
-	case OtherOwner:
-		if queued {
-			before, after, err := CutNumber(rest)
-			if err != nil || before > maxWaitersAhead {
-				return Reply{}, BadReply(text)
-			}
-			reply.WaitersAhead = int(before)
-			rest = after
+	hasKey := reply.Letter == Done || reply.Letter == Ours
+	switch {
+	case reply.Letter == OtherOwner && queued:
+		ahead, after, err := CutNumber(rest)
+		if err != nil || ahead > maxWaitersAhead {
+			return Reply{}, BadReply(text)
 		}
-		return parseOtherOwner(reply, rest, text)
-	case Done, Ours:
-		if rest == "" {
-			return reply, nil
-		}
-		counter, rest, err := CutNumber(rest)
-		if err != nil || rest != "" {
+		reply.WaitersAhead = int(ahead)
+		rest = after
+	case hasKey && rest != "":
+		counter, after, err := CutNumber(rest)
+		if err != nil {
 			return Reply{}, BadReply(text)
 		}
 		reply.Counter = uint64(counter)
-		return reply, nil
+		rest = after
 	}
-	if rest != "" {
-		return Reply{}, BadReply(text)
-	}
-	return reply, nil
+	return parseEnd(reply, rest, text)
 }
 
 // ParseAdmit parses the reply of admit.lua.
@@ -161,13 +153,7 @@ func ParseInspect(text string) (Reply, error) {
 		return Reply{}, BadReply(text)
 	}
 	reply.Counter = uint64(counter)
-	if reply.Letter == OtherOwner {
-		return parseOtherOwner(reply, rest, text)
-	}
-	if rest != "" {
-		return Reply{}, BadReply(text)
-	}
-	return reply, nil
+	return parseEnd(reply, rest, text)
 }
 
 // ParseSwap parses the reply of swap.lua.
@@ -176,14 +162,10 @@ func ParseSwap(text string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	rest, err = parseNode(&reply, rest)
-	switch {
-	case err == nil && reply.Letter == OtherOwner:
-		return parseOtherOwner(reply, rest, text)
-	case err != nil || rest != "":
+	if rest, err = parseNode(&reply, rest); err != nil {
 		return Reply{}, BadReply(text)
 	}
-	return reply, nil
+	return parseEnd(reply, rest, text)
 }
 
 // ParseExtend parses the reply of extend.lua.
@@ -212,13 +194,7 @@ func ParseShort(text string, timed bool) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	if reply.Letter == OtherOwner {
-		return parseOtherOwner(reply, rest, text)
-	}
-	if rest != "" {
-		return Reply{}, BadReply(text)
-	}
-	return reply, nil
+	return parseEnd(reply, rest, text)
 }
 
 // ParseHead parses the letter and, if the script is timed, the node's time.
@@ -244,6 +220,17 @@ func ParseHead(text, letters string, timed bool) (Reply, string, error) {
 
 // maxSeconds is the latest node time that fits into a time.Duration, in the year 2262.
 const maxSeconds = 9_223_372_035
+
+// parseEnd parses the end of a reply. Only OtherOwner has one: the key's TTL and its owner token.
+func parseEnd(reply Reply, rest, text string) (Reply, error) {
+	if reply.Letter == OtherOwner {
+		return parseOtherOwner(reply, rest, text)
+	}
+	if rest != "" {
+		return Reply{}, BadReply(text)
+	}
+	return reply, nil
+}
 
 func parseOtherOwner(reply Reply, rest, text string) (Reply, error) {
 	negative := strings.HasPrefix(rest, " -")
