@@ -74,14 +74,9 @@ func StepLimit(ttl time.Duration, factor float64) time.Duration {
 	return min(Drift(ttl, factor), maxStep)
 }
 
-// Together counts the nodes whose clocks have stepped by about the given step. The slice has the
-// step of each node. A zero stands for a clock that has not stepped, and never counts. Any other
-// element counts if it differs from the given step by at most twice the limit, or by at most 10%.
-func Together(steps []time.Duration, step, limit time.Duration) (n int) {
-	for _, other := range steps {
-		if other != 0 && (other-step).Abs() <= max(2*limit, step.Abs()/10) {
-			n++
-		}
-	}
-	return n
+// SameStep reports whether a node's clock has stepped by about the given step: own differs from it
+// by at most twice the limit, or by at most 10%. own is zero if the clock has not stepped, and then
+// never matches.
+func SameStep(own, step, limit time.Duration) bool {
+	return own != 0 && (own-step).Abs() <= max(2*limit, step.Abs()/10)
 }

@@ -126,24 +126,25 @@ func TestStepLimit(t *testing.T) {
 	}
 }
 
-func TestTogether(t *testing.T) {
+func TestSameStep(t *testing.T) {
 	t.Parallel()
 	const h, ms = time.Hour, time.Millisecond
 	for _, c := range []struct {
-		name  string
-		steps []time.Duration
-		step  time.Duration
-		want  int
+		name      string
+		own, step time.Duration
+		want      bool
 	}{
-		{"all", []time.Duration{h, h, h}, h, 3},
-		{"found at slightly different moments", []time.Duration{h, h + 150*ms, h - 150*ms}, h, 3},
-		{"others did not step", []time.Duration{h, 0, 0}, h, 1},
-		{"in the other direction", []time.Duration{h, -h, h}, h, 2},
-		{"of another size", []time.Duration{h, 2 * h, h / 2}, h, 1},
-		{"none", nil, h, 0},
+		{"equal", h, h, true},
+		{"slightly larger", h + 150*ms, h, true},
+		{"slightly smaller", h - 150*ms, h, true},
+		{"did not step", 0, h, false},
+		{"did not step, beside a small step", 0, 150 * ms, false},
+		{"in the other direction", -h, h, false},
+		{"twice as large", 2 * h, h, false},
+		{"half as large", h / 2, h, false},
 	} {
-		if got := Together(c.steps, c.step, 100*ms); got != c.want {
-			t.Errorf("%s: got %d, want %d", c.name, got, c.want)
+		if got := SameStep(c.own, c.step, 100*ms); got != c.want {
+			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
 		}
 	}
 }

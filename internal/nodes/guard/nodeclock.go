@@ -130,12 +130,6 @@ func (c *nodeClock) lastStep() (step time.Duration, at clock.Reading) {
 	return c.step, c.stepAt
 }
 
-// matchesStep reports whether the node's last step is about as large as the given one. Called with
-// c.mu held.
-func (c *nodeClock) matchesStep(step, limit time.Duration) bool {
-	return vote.Together([]time.Duration{c.step}, step, limit) == 1
-}
-
 // compareStep returns two results. The result same is true if the node showed a step of this size
 // less than the largest MaxTTL ago. The result silent is true if the node's last sample was taken
 // before the given time.
@@ -147,7 +141,8 @@ func (c *nodeClock) matchesStep(step, limit time.Duration) bool {
 func (c *nodeClock) compareStep(step, limit time.Duration, at clock.Reading) (same, silent bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.stepLeft(c.now()) > 0 && c.matchesStep(step, limit), c.skew.Known && c.skew.At < at.Mono
+	same = c.stepLeft(c.now()) > 0 && vote.SameStep(c.step, step, limit)
+	return same, c.skew.Known && c.skew.At < at.Mono
 }
 
 // clearStep forgets the node's last step if it has this size, and reports whether it did. The
@@ -159,7 +154,7 @@ func (c *nodeClock) compareStep(step, limit time.Duration, at clock.Reading) (sa
 func (c *nodeClock) clearStep(step, limit, before time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.beforeStep >= before || !c.matchesStep(step, limit) {
+	if c.beforeStep >= before || !vote.SameStep(c.step, step, limit) {
 		return false
 	}
 	c.step = 0
