@@ -114,12 +114,8 @@ func (r Snapshot) Offset(at int64) Offset {
 
 // Offset returns the offset of a tick in the history.
 func (h JobHistory) Offset(at time.Time) Offset {
-	for _, t := range h.Ticks {
-		if t.At.Equal(at) {
-			return t.Offset
-		}
-	}
-	return Offset{}
+	t, _ := h.TickAt(at)
+	return t.Offset
 }
 
 // Offsets returns the different offsets of the stored ticks.

@@ -1,6 +1,8 @@
 package guard
 
 import (
+	"slices"
+
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
@@ -11,12 +13,7 @@ func succeeded(c *redisnode.Call) bool {
 }
 
 func asksForVotes(b *redisnode.Batch) bool {
-	for i := range b.Calls {
-		if b.Calls[i].Guarded {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(b.Calls, func(c redisnode.Call) bool { return c.Guarded })
 }
 
 // refusesWrites reports whether err is the reply of a node that is up but refuses all writes.

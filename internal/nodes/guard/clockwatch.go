@@ -88,9 +88,7 @@ func (w *clockWatch) attributeStep(g *Guard, wallShift, limit time.Duration) {
 			w.attributeToNode(g, step)
 			return
 		}
-		select {
-		case <-time.After(w.settings.Limits.MinorityWait):
-		case <-w.stopped:
+		if !clock.SleepUnless(context.Background(), w.settings.Limits.MinorityWait, w.stopped) {
 			return
 		}
 	}
@@ -106,12 +104,7 @@ func (w *clockWatch) sampleOthers(except *Guard) {
 	}
 	done := make(chan struct{})
 	go func() { sampling.Wait(); close(done) }()
-	timer := time.NewTimer(w.settings.Limits.MinorityWait)
-	defer timer.Stop()
-	select {
-	case <-done:
-	case <-timer.C:
-	}
+	clock.SleepUnless(context.Background(), w.settings.Limits.MinorityWait, done)
 }
 
 // countSteps returns two counts. The result same counts the nodes that recently showed a step of

@@ -26,7 +26,8 @@ type Guard struct {
 
 func newGuard(group *Group, node redisnode.Node, index int) *Guard {
 	env := group.env
-	g := &Guard{index: index, notifier: &notifier{settings: &env.settings, node: index}}
+	g := &Guard{index: index,
+		notifier: &notifier{settings: &env.settings, node: index, once: make(map[string]bool)}}
 	onStep := func(wallShift, limit time.Duration) { group.clocks.attributeStep(g, wallShift, limit) }
 	g.link = &link{env: env, node: node, clock: &nodeClock{env: env, onStep: onStep}}
 	g.info = &serverInfo{env: env, node: node, index: index, owners: &group.servers,

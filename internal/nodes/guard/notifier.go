@@ -80,9 +80,6 @@ func (n *notifier) replaceWarnings(current []string) (added []string) {
 func (n *notifier) warnOnce(text string) {
 	n.mu.Lock()
 	logged := n.once[text]
-	if n.once == nil {
-		n.once = make(map[string]bool)
-	}
 	n.once[text] = true
 	n.mu.Unlock()
 	if !logged {

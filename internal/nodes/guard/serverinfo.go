@@ -199,11 +199,7 @@ func (s *serverInfo) setRefusal(refusal error) {
 
 // describe calls the node's Describe, and recovers from a panic in its client.
 func (s *serverInfo) describe(ctx context.Context) (details redisinfo.ServerInfo, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("the node's client panicked: %v", p)
-		}
-	}()
+	defer redisnode.RecoverAsError(&err)
 	details, err = s.node.Describe(ctx)
 	if err != nil && !redisnode.IsErrorReply(err) {
 		err = redisnode.AsTimeout(err)

@@ -134,10 +134,8 @@ func (c *change) list(s stage) List {
 }
 
 func (c *change) names(nodes vote.Set) (addrs []string) {
-	for i, addr := range c.addrs {
-		if nodes.Has(i) {
-			addrs = append(addrs, addr)
-		}
+	for i := range nodes.All() {
+		addrs = append(addrs, c.addrs[i])
 	}
 	return addrs
 }
