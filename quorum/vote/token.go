@@ -1,6 +1,7 @@
 package vote
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/base64"
 	"strings"
@@ -44,11 +45,7 @@ func Identity(token string) string {
 // compares the random parts first. A token begins with the client's identity, so comparing whole
 // tokens would let the same client win every tie.
 func winsTie(a, b string) bool {
-	ra, rb := randomPart(a), randomPart(b)
-	if ra != rb {
-		return ra < rb
-	}
-	return a < b
+	return cmp.Or(cmp.Compare(randomPart(a), randomPart(b)), cmp.Compare(a, b)) < 0
 }
 
 func randomPart(token string) string {

@@ -132,8 +132,6 @@ func Stand(votes []Vote, token string) Standing {
 		return Trails // even if this contender gets all pending nodes
 	case pending > 0:
 		return Unclear
-	case isAhead(granted, token, other, holder):
-		return Leads
 	}
 	return Trails
 }
