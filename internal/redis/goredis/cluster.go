@@ -36,10 +36,10 @@ type ClusterNode struct {
 	reached atomic.Pointer[RedisNode] // the server that answered last
 }
 
-// DialForPrefix is like DialWithTimeouts, for a client whose keys begin with prefix. If the prefix
-// has a hash tag, the address may be that of any member of a Redis Cluster. The node sends no
-// cluster command until the server has shown that it is such a member. own has the user's settings
-// for rediss://, and may be nil.
+// DialForPrefix is like Dial, for a client whose keys begin with prefix. If the prefix has a hash
+// tag, the address may be that of any member of a Redis Cluster. The node sends no cluster command
+// until the server has shown that it is such a member. own has the user's settings for rediss://,
+// and may be nil.
 func DialForPrefix(
 	addr, prefix string, own *tls.Config, timeout, connectTimeout time.Duration,
 ) (redisnode.Node, error) {
@@ -55,7 +55,7 @@ func DialForPrefix(
 		return nil, err
 	}
 	seed := d.node(name, d.options.Addr)
-	r := newRouter(newSeedDirectory(d, slotOf(prefix)), connectTimeout)
+	r := newRouter(&seedDirectory{dialer: d, slot: slotOf(prefix)}, connectTimeout)
 	r.primary.Store(seed)
 	return &ClusterNode{name: name, router: r}, nil
 }

@@ -77,10 +77,6 @@ type seedDirectory struct {
 	closed bool
 }
 
-func newSeedDirectory(dialer *nodeDialer, slot int) *seedDirectory {
-	return &seedDirectory{dialer: dialer, slot: slot}
-}
-
 func (d *seedDirectory) findPrimary(
 	ctx context.Context, current *RedisNode, order lookupOrder,
 ) (*RedisNode, error) {

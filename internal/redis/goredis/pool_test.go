@@ -30,7 +30,7 @@ func TestNoConnectionOutlivesItsNode(t *testing.T) {
 func TestAnAnswerMayTakeLongerThanConnecting(t *testing.T) {
 	t.Parallel()
 	const answer, connect = 20 * time.Second, time.Second
-	node, err := DialWithTimeouts("127.0.0.1:1", answer, connect)
+	node, err := dialWithTLS("127.0.0.1:1", nil, answer, connect)
 	if err != nil {
 		t.Fatal(err)
 	}

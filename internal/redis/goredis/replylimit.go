@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/quorumlock/quorumlock/internal/redis/diagnosis"
 	"github.com/quorumlock/quorumlock/internal/redis/fault"
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
@@ -64,10 +66,7 @@ func replyNotRESP(text []byte) error {
 // boundedDialer wraps dial so that its connections enforce the reply limits. The connections close
 // when lifetime ends, even while go-redis waits for the first reply. elements is the limit for one
 // array or map.
-func boundedDialer(
-	lifetime context.Context, elements int,
-	dial func(ctx context.Context, network, addr string) (net.Conn, error),
-) func(ctx context.Context, network, addr string) (net.Conn, error) {
+func boundedDialer(lifetime context.Context, elements int, dial redis.DialHook) redis.DialHook {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, network, addr)
 		if err != nil {
