@@ -3,12 +3,11 @@ package redlock
 import (
 	"context"
 	"fmt"
-	"time"
 )
 
 // A lockContext is a context that ends with its lock. Err and Done read the clocks on every call. A
 // process that was paused beyond the validity therefore sees the loss even before a timer has
-// fired.
+// fired. The deadline is the parent's: the lock adds none, because renewals extend its validity.
 type lockContext struct {
 	context.Context
 	parent context.Context
@@ -32,9 +31,6 @@ func (c *lockContext) Done() <-chan struct{} {
 	c.checkExpiry()
 	return c.Context.Done()
 }
-
-// Deadline returns the parent's deadline. The lock adds none, because renewals extend its validity.
-func (c *lockContext) Deadline() (time.Time, bool) { return c.Context.Deadline() }
 
 // Value also answers scopeKey.
 func (c *lockContext) Value(key any) any {
