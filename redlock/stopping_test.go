@@ -147,6 +147,20 @@ func TestManyStoppingLocksGetALongerTTLAndFewerRenewals(t *testing.T) {
 	})
 }
 
+// sleepUntilRenewalIsDue returns just before a renewal of the first lock of closeDuringWork.
+func sleepUntilRenewalIsDue(f *fixture.Fake) {
+	node, least := f.Nodes[0], time.Hour
+	for range 100 {
+		synctest.Sleep(10 * time.Millisecond)
+		least = min(least, node.TTL("0"))
+	}
+	for range 100 {
+		if node.TTL("0") > least+10*time.Millisecond {
+			synctest.Sleep(10 * time.Millisecond)
+		}
+	}
+}
+
 // Each outage begins just before a renewal. Up to 250 locks survive it too.
 func TestMoreStoppingLocksSurviveTheSameOutage(t *testing.T) {
 	t.Parallel()
@@ -154,16 +168,8 @@ func TestMoreStoppingLocksSurviveTheSameOutage(t *testing.T) {
 		fixture.InBubble(t, 1, func(f *fixture.Fake) {
 			node := f.Nodes[0]
 			closeDuringWork(f, warmUser(f), locks)
-			least, ttl := time.Hour, time.Duration(locks)*8*time.Millisecond
-			for range 100 {
-				synctest.Sleep(10 * time.Millisecond)
-				least = min(least, node.TTL("0"))
-			}
-			for range 100 {
-				if node.TTL("0") > least+10*time.Millisecond {
-					synctest.Sleep(10 * time.Millisecond)
-				}
-			}
+			ttl := time.Duration(locks) * 8 * time.Millisecond
+			sleepUntilRenewalIsDue(f)
 			node.Refuse("BUSY script", "extend")
 			time.Sleep(1400 * time.Millisecond)
 			node.Refuse("", "extend")
@@ -178,53 +184,30 @@ func TestMoreStoppingLocksSurviveTheSameOutage(t *testing.T) {
 // A renewal that is lost is repeated only after its timeout, unlike one that is refused.
 func TestMoreStoppingLocksSurviveTheSameSilence(t *testing.T) {
 	t.Parallel()
-	fixture.InBubble(t, 1, func(f *fixture.Fake) {
-		node := f.Nodes[0]
-		closeDuringWork(f, warmUser(f), 300)
-		least := time.Hour
-		for range 100 {
-			synctest.Sleep(10 * time.Millisecond)
-			least = min(least, node.TTL("0"))
-		}
-		for range 100 {
-			if node.TTL("0") > least+10*time.Millisecond {
-				synctest.Sleep(10 * time.Millisecond)
-			}
-		}
-		node.Faults().LoseRequests(func() bool { return true })
-		time.Sleep(1400 * time.Millisecond)
-		node.Faults().Clear()
-		synctest.Sleep(time.Second)
-		if left := node.TTL("0"); left < time.Second {
-			f.Errorf("a key has %v left after the outage, want a renewal", left)
-		}
-	})
-}
-
-// The closing TTL of 375 locks is long, but these locks have a shorter one of their own.
-func TestManyStoppingLocksWithAShortTTLSurviveTheSameSilence(t *testing.T) {
-	t.Parallel()
-	fixture.InBubble(t, 1, func(f *fixture.Fake) {
-		node := f.Nodes[0]
-		closeDuringWork(f, warmUser(f), 375, redlock.WithTTL(2*time.Second))
-		least := time.Hour
-		for range 100 {
-			synctest.Sleep(10 * time.Millisecond)
-			least = min(least, node.TTL("0"))
-		}
-		for range 100 {
-			if node.TTL("0") > least+10*time.Millisecond {
-				synctest.Sleep(10 * time.Millisecond)
-			}
-		}
-		node.Faults().LoseRequests(func() bool { return true })
-		time.Sleep(1400 * time.Millisecond)
-		node.Faults().Clear()
-		synctest.Sleep(time.Second)
-		if left := node.TTL("0"); left < time.Second {
-			f.Errorf("a key has %v left after the outage, want a renewal", left)
-		}
-	})
+	for name, tc := range map[string]struct {
+		locks int
+		opts  []redlock.LockOption
+	}{
+		"default TTL": {300, nil},
+		// The closing TTL of 375 locks is long, but these locks have a shorter one of their own.
+		"short TTL": {375, []redlock.LockOption{redlock.WithTTL(2 * time.Second)}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			fixture.InBubble(t, 1, func(f *fixture.Fake) {
+				node := f.Nodes[0]
+				closeDuringWork(f, warmUser(f), tc.locks, tc.opts...)
+				sleepUntilRenewalIsDue(f)
+				node.Faults().LoseRequests(func() bool { return true })
+				time.Sleep(1400 * time.Millisecond)
+				node.Faults().Clear()
+				synctest.Sleep(time.Second)
+				if left := node.TTL("0"); left < time.Second {
+					f.Errorf("a key has %v left after the outage, want a renewal", left)
+				}
+			})
+		})
+	}
 }
 
 func TestAnOutageDuringCloseLeavesTheKeysToTheWork(t *testing.T) {
