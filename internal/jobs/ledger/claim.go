@@ -3,7 +3,7 @@ package ledger
 import "github.com/quorumlock/quorumlock/quorum/vote"
 
 // This file decides what a replica does after one try to claim a tick that is due. The scenes in
-// schedule/internal/tick/claim/testdata show its rules at work.
+// schedule/internal/tick/claim/testdata show examples of its rules.
 
 // A Try is what one bid for the claim lock of a tick has found.
 type Try struct {

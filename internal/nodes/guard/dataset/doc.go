@@ -70,8 +70,8 @@
 //
 // # Where to make a change
 //
-// Start with the scenes in testdata, which show each rule at work. After a change, run the tests
-// with -update, and read how the scenes have changed.
+// Start with the scenes in testdata, which show an example of each rule. After a change, run the
+// tests with -update, and read how the scenes have changed.
 //
 //	votes.go       whether a vote or a renewal counts (5b, 6b)
 //	admission.go   which servers are admitted, and what the client then expects (5c)
