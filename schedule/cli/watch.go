@@ -86,12 +86,7 @@ func (s *snapshot) event(before *snapshot) string {
 
 // watch prints a line for each change until ctx ends or -for has elapsed. The first poll may take
 // longer than -for, so that slow nodes cause no empty output.
-func (t *tool) watch(ctx context.Context) error {
-	c, err := t.client()
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func (t *tool) watch(ctx context.Context, c *redlock.Client) error {
 	first := ctx
 	if t.duration > 0 {
 		var cancel context.CancelFunc
@@ -142,7 +137,7 @@ func (t *tool) showOtherLocks(ctx context.Context, c *redlock.Client, s *snapsho
 
 // show prints one change.
 func (t *tool) show(s *snapshot, event string) {
-	at := s.at.UTC().Format("2006-01-02T15:04:05.000Z")
+	at := jsonTime(s.at)
 	line := statusLineOf(s.status, s.err)
 	line.Time = at
 	line.Event = event
