@@ -21,3 +21,11 @@ func CheckUnit(d time.Duration) error {
 	}
 	return nil
 }
+
+// Round rounds a duration for display.
+func Round(d time.Duration) time.Duration {
+	if d >= time.Second {
+		return d.Round(100 * time.Millisecond)
+	}
+	return d.Round(time.Millisecond)
+}

@@ -3,8 +3,8 @@ package ledger
 import (
 	"fmt"
 	"strings"
-	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
@@ -64,7 +64,7 @@ func (t TickStatus) lastAttempt() string {
 
 // details returns the text that follows the tick's Word.
 func (t TickStatus) details() string {
-	by, took := safetext.Text(t.Replica), roundDuration(t.Took)
+	by, took := safetext.Text(t.Replica), clock.Round(t.Took)
 	run := by // the replica and the attempt, in the middle of a clause
 	if t.Attempt > 1 {
 		run += fmt.Sprintf(", attempt %d,", t.Attempt)
@@ -131,14 +131,6 @@ func (t TickStatus) whyUnknown() string {
 		return "the history of the job does not go back to that time"
 	}
 	return noData
-}
-
-// roundDuration rounds a duration for display.
-func roundDuration(d time.Duration) time.Duration {
-	if d >= time.Second {
-		return d.Round(100 * time.Millisecond)
-	}
-	return d.Round(time.Millisecond)
 }
 
 // Remedy says what to do about a tick that can be rerun, in a sentence without its full stop.

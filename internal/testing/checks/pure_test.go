@@ -21,7 +21,8 @@ var (
 	impureTime = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "Timer",
 		"Ticker", "NewTimer", "NewTicker"}
 	// pureClock are the only names in package clock that do neither.
-	pureClock = []string{"Reading", "Earlier", "Later", "TimerDelay", "CheckUnit", "UnitAdvice"}
+	pureClock = []string{"Reading", "Earlier", "Later", "TimerDelay", "CheckUnit", "UnitAdvice",
+		"Round"}
 )
 
 func TestPurePackagesOnlyDecide(t *testing.T) {
