@@ -20,8 +20,7 @@ type Owed struct {
 	Oldest, Due  time.Time
 	Ticks        int
 	Error, Cause string
-	Attempts     int       // how many attempts of the oldest have failed
-	RetryAt      time.Time // when the next one may start; zero if none has failed
+	Attempts     int // how many attempts of the oldest have failed
 }
 
 // A problem is the last reason why a tick has not committed.
@@ -72,7 +71,6 @@ func (j *Job) Owed() Owed {
 	// The attempts and the problem may be those of a tick that has since committed.
 	if j.tried.at.Equal(oldest) {
 		owed.Attempts = j.tried.count
-		owed.RetryAt = j.tried.retryAt
 	}
 	if err := j.driver.loads.failure.Load(); err != nil {
 		owed.Cause = ledger.OwedByDatabase

@@ -131,7 +131,6 @@ func (f *Follower[R]) LoadSoon() { f.refresh.send() }
 func (f *Follower[R]) Status() Status {
 	status := f.health.status()
 	status.Enabled = true
-	status.Every = f.config.Every
 	status.Findings = f.audit.status()
 	return status
 }

@@ -6,9 +6,8 @@ import "time"
 // are by the nodes' clocks. Its strings are short, but untrusted.
 type Status struct {
 	Enabled  bool
-	Every    time.Duration // the interval between two loads
-	LoadedAt time.Time     // the last successful load of all rows; zero if there was none
-	Rows     int           // including the invalid ones
+	LoadedAt time.Time // the last successful load of all rows; zero if there was none
+	Rows     int       // including the invalid ones
 
 	Error        string // why the last load or the last lookup failed; empty if neither did
 	FailingSince time.Time

@@ -164,10 +164,10 @@ func (v view) SetBackFrom() time.Time      { return v.config.NodeClock.SetBackFr
 
 // These schedulers have no timeouts, checkpoints, slots or source.
 
-func (view) Timeout(string) time.Duration       { return 0 }
-func (view) KnowsOwed(string) bool              { return true }
-func (view) Slots() slots.Status                { return slots.Status{} }
-func (view) SlotWait(string) (slots.Wait, bool) { return slots.Wait{}, false }
-func (view) Source() source.Status              { return source.Status{} }
-func (view) IsRow(string) bool                  { return false }
-func (view) SourceWait(string) time.Time        { return time.Time{} }
+func (view) Timeout(string) time.Duration      { return 0 }
+func (view) KnowsOwed(string) bool             { return true }
+func (view) Slots() slots.Status               { return slots.Status{} }
+func (view) SlotWait(string) (time.Time, bool) { return time.Time{}, false }
+func (view) Source() source.Status             { return source.Status{} }
+func (view) IsRow(string) bool                 { return false }
+func (view) SourceWait(string) time.Time       { return time.Time{} }

@@ -40,7 +40,7 @@ type View interface {
 	KnowsOwed(name string) bool                   // false until the job's checkpoint is loaded
 
 	Slots() slots.Status
-	SlotWait(name string) (slots.Wait, bool) // of the job's oldest tick that waits for a slot
+	SlotWait(name string) (time.Time, bool) // of the job's oldest tick that waits for a slot
 
 	Source() source.Status
 	IsRow(name string) bool // this replica has the job from its source

@@ -23,7 +23,7 @@ func (NoJobs) Timeout(string) time.Duration             { return 0 }
 func (NoJobs) LongestRun(string) (time.Duration, bool)  { return 0, false }
 func (NoJobs) KnowsOwed(string) bool                    { return true }
 func (NoJobs) Slots() slots.Status                      { return slots.Status{} }
-func (NoJobs) SlotWait(string) (slots.Wait, bool)       { return slots.Wait{}, false }
+func (NoJobs) SlotWait(string) (time.Time, bool)        { return time.Time{}, false }
 func (NoJobs) Source() source.Status                    { return source.Status{} }
 func (NoJobs) IsRow(string) bool                        { return false }
 func (NoJobs) SourceWait(string) time.Time              { return time.Time{} }

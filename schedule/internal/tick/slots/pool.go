@@ -215,17 +215,17 @@ func (p *Pool) Status() Status {
 	return status
 }
 
-// OldestWait returns the oldest tick of a job that is in the queue, if there is one.
-func (p *Pool) OldestWait(job string) (Wait, bool) {
+// OldestWait returns the scheduled time of a job's oldest tick in the queue, if there is one.
+func (p *Pool) OldestWait(job string) (time.Time, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.byJob[job]) == 0 {
-		return Wait{}, false
+		return time.Time{}, false
 	}
 	s := slices.MinFunc(p.byJob[job], func(a, b *Slot) int {
 		return a.request.At.Compare(b.request.At)
 	})
-	return Wait{At: s.request.At, Waited: time.Since(s.since)}, true
+	return s.request.At, true
 }
 
 // A queue is a heap of the Slots that wait.

@@ -10,9 +10,3 @@ type Status struct {
 	Waiting int           // ticks, catch-up runs and further attempts
 	Longest time.Duration // the longest wait in progress
 }
-
-// A Wait is a tick that waits for a slot on this replica.
-type Wait struct {
-	At     time.Time // its scheduled time
-	Waited time.Duration
-}
