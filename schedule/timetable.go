@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -35,14 +36,8 @@ func (tt *timetable) runTimes(j *job, n int) ([]time.Time, error) {
 	if errors.Is(err, gocron.ErrJobNotFound) && j.pastStopAt(tt.clock.Now()) && !j.isRemoved() {
 		return nil, nil // gocron has removed the job itself
 	}
-	stopAt := j.spec.Bounds.StopAt
-	if stopAt.IsZero() {
-		return times, err
-	}
-	for i, at := range times {
-		if !at.Before(stopAt) {
-			return times[:i], err
-		}
+	if i := slices.IndexFunc(times, j.pastStopAt); i >= 0 {
+		return times[:i], err
 	}
 	return times, err
 }

@@ -56,7 +56,7 @@ func Describe(schedule gocron.JobSchedule, location *time.Location) string {
 		if every, ok := tab.every(); ok {
 			return describeInterval(every)
 		}
-		if _, named, ok := strings.Cut(tab.zone, "="); ok && named != "Local" {
+		if named, ok := tab.zoneName(); ok && named != "Local" {
 			zone = named
 		}
 		return inZone(describeCrontab(tab.fields), zone)
@@ -148,9 +148,7 @@ func describeOneTime(at []time.Time) string {
 // timesOfDay lists the times of day in at. The dates are ignored.
 func timesOfDay(at []time.Time) string {
 	at = slices.SortedFunc(slices.Values(at), time.Time.Compare)
-	return joinList(at, func(t time.Time) string {
-		return formatClock(t.Hour(), t.Minute(), t.Second())
-	})
+	return joinList(at, func(t time.Time) string { return formatClock(t.Clock()) })
 }
 
 func formatClock(hour, minute, second int) string {
@@ -186,13 +184,11 @@ func joinList[T any](all []T, format func(T) string) string {
 // describeCrontab describes the most common crontabs in English, and returns the others verbatim.
 func describeCrontab(text string) string {
 	fields := strings.Fields(text)
-	second := 0
 	if len(fields) == 6 {
 		if steps, ok := describeStep(fields, "second"); ok {
 			return steps
 		}
-		var err error
-		if second, err = strconv.Atoi(fields[0]); err != nil || second != 0 {
+		if second, err := strconv.Atoi(fields[0]); err != nil || second != 0 {
 			return "crontab " + text
 		}
 		fields = fields[1:]

@@ -227,8 +227,7 @@ func (s Spec) timesAfter(times []time.Time, after time.Time) (list timeList) {
 			list = append(list, t)
 		}
 	}
-	slices.SortFunc(list, time.Time.Compare)
-	return slices.CompactFunc(list, time.Time.Equal)
+	return distinct(list)
 }
 
 // CheckSpacing rejects the sorted times of a one-time job if two are less than MinInterval apart.

@@ -4,17 +4,14 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/notify"
 )
 
 // A signal wakes one goroutine. It has capacity 1.
 type signal chan struct{}
 
-func (s signal) send() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
+func (s signal) send() { notify.Wake(s) }
 
 func (s signal) clear() {
 	select {

@@ -209,9 +209,8 @@ func (c *NodeClock) Sync(ctx context.Context) (failed []member.NodeErr) {
 // Run keeps the clock synchronized until ctx ends.
 func (c *NodeClock) Run(ctx context.Context) {
 	for {
-		timer := time.NewTimer(c.SyncInterval)
 		select {
-		case <-timer.C:
+		case <-time.After(c.SyncInterval):
 			if c.recentlyAnswered() {
 				continue
 			}
@@ -220,9 +219,7 @@ func (c *NodeClock) Run(ctx context.Context) {
 				continue
 			}
 		case <-c.resync:
-			timer.Stop()
 		case <-ctx.Done():
-			timer.Stop()
 			return
 		}
 		c.Sync(ctx)

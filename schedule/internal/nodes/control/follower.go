@@ -10,6 +10,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/jobs/jobcommand"
 	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
+	"github.com/quorumlock/quorumlock/internal/notify"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/backend"
 )
@@ -85,11 +86,9 @@ func (f *Follower) SyncSoon() { f.syncs.soon() }
 
 // follow syncs once, acts on the records, and returns the time until the next sync.
 func (f *Follower) follow(ctx context.Context, host Host) time.Duration {
-	select {
-	case <-f.access.Done:
+	if notify.IsClosed(f.access.Done) {
 		f.syncs.stop()
 		return 0
-	default:
 	}
 	answered := f.sync(ctx)
 	all := f.all()

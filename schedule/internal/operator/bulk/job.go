@@ -81,10 +81,8 @@ func (j *jobRerun) read(ctx context.Context, t Tick) (ledger.TickStatus, error) 
 	}
 	j.history = h
 	j.readAt = time.Now()
-	for _, found := range h.Ticks {
-		if found.At.Equal(t.At) {
-			return found, nil
-		}
+	if found, ok := h.TickAt(t.At); ok {
+		return found, nil
 	}
 	return ledger.TickStatus{At: t.At}, nil
 }

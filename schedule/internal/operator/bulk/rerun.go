@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/backend"
 )
@@ -92,13 +93,8 @@ func Rerun(
 func keepHeld(ctx context.Context, access backend.Access, byJob map[string][]Tick) {
 	hold(ctx, access, byJob)
 	go func() {
-		for {
-			select {
-			case <-time.After(holdInterval):
-				hold(ctx, access, byJob)
-			case <-ctx.Done():
-				return
-			}
+		for clock.Sleep(ctx, holdInterval) {
+			hold(ctx, access, byJob)
 		}
 	}()
 }

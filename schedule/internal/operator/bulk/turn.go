@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
@@ -55,9 +56,7 @@ func (t *turn) hasCome(h ledger.JobHistory) bool {
 			newest = tick.At
 		}
 	}
-	if oldest := h.ReadAt.Add(-claimTime); newest.Before(oldest) {
-		newest = oldest
-	}
+	newest = clock.Later(newest, h.ReadAt.Add(-claimTime))
 	next := spec.NewStored(h.Schedule, h.Former).Next(newest)
 	if next.IsZero() || next.Sub(h.ReadAt) >= runTime(h) {
 		return true

@@ -149,16 +149,13 @@ func (a *Action) awaitAnswer(
 	ctx context.Context, req jobscript.Control, deadline time.Time,
 ) (ledger.Answer, error) {
 	giveUp := deadline.Add(4*a.NodeTimeout + time.Second)
-	var failure quorum.Failure
-	for wait := MinAnswerDelay; failure.Err == nil; wait = min(2*wait, MaxAnswerDelay) {
+	for wait := MinAnswerDelay; ; wait = min(2*wait, MaxAnswerDelay) {
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
-			failure.Err = ctx.Err()
-			continue
+			return ledger.Answer{}, a.Error(a.op, a.Job, quorum.Failure{Err: ctx.Err()})
 		case <-a.Done:
-			failure.Err = member.ErrStopped
-			continue
+			return ledger.Answer{}, a.Error(a.op, a.Job, quorum.Failure{Err: member.ErrStopped})
 		}
 		answer := a.Store.ReadAnswer(ctx, req)
 		if answer.Verdict == ledger.AnswerNotStarted {
@@ -172,7 +169,6 @@ func (a *Action) awaitAnswer(
 			return ledger.Answer{}, errNoAnswer
 		}
 	}
-	return ledger.Answer{}, a.Error(a.op, a.Job, failure)
 }
 
 // errNotTaken is the error of a request that has expired. The nodes do not show why it has.

@@ -22,11 +22,8 @@ const (
 	Interrupted               // it was stopped, although its work is still wanted
 )
 
-var (
-	errInterrupted   = ledger.ErrInterrupted
-	errNoErrorResult = errors.New("its context ended; a task that finishes all the same, as under" +
-		" context.WithoutCancel, must return a nil error to say so")
-)
+var errNoErrorResult = errors.New("its context ended; a task that finishes all the same, as under" +
+	" context.WithoutCancel, must return a nil error to say so")
 
 // A Task is a Run whose function the user's gocron calls. Finish replaces End, Store and Close.
 type Task struct {
@@ -58,7 +55,7 @@ func (r *Runner) OpenTask(j Job, g *claim.Grant, keeper *Keeper) *Task {
 func (t *Task) Finish(ending Ending) {
 	interrupted := ending == Interrupted
 	if interrupted {
-		t.Err = fmt.Errorf("%w: %w", errInterrupted, cmp.Or(t.Err, errNoErrorResult))
+		t.Err = fmt.Errorf("%w: %w", ledger.ErrInterrupted, cmp.Or(t.Err, errNoErrorResult))
 	}
 	t.unknown = ending == Unknown
 	t.End()
