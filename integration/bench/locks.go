@@ -90,8 +90,7 @@ func locks(ctx context.Context, r *run) (t report.Table, err error) {
 			" for \"own client\" and \"default pool\". In a \"busy\" case, %d goroutines for each"+
 			" processor compute without a pause, and a dialer makes each reply wait for a processor"+
 			" as on a network, again with go-redis clients. Its time is that of the median operation"+
-			" that succeeded. Its turns are %d times as long, because quorumlock is slower in the"+
-			" first seconds of such a load.",
+			" that succeeded. Its turns are %d times as long.",
 			r.duration, r.rounds, loneTurn, occasional, busyPerProcessor, busyTurns),
 	}
 	durable, err := r.startNodes(ctx, 1,

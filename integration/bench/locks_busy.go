@@ -18,9 +18,7 @@ import (
 // busyPerProcessor is the number of goroutines that compute on each processor in a busy case.
 const busyPerProcessor = 4
 
-// busyTurns is how many times longer a busy turn is, because each lock takes about 200 ms. Also,
-// quorumlock needs several seconds to find that all round trips have become slow. Until then, its
-// callers wait for each other's batches.
+// busyTurns is how many times longer a busy turn is, because each lock takes about 200 ms.
 const busyTurns = 4
 
 // busyPause is the longest pause before each lock of a busy case. It keeps the callers from

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/nodes/guard"
+	"github.com/quorumlock/quorumlock/internal/nodes/timing"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
@@ -77,4 +79,40 @@ func TestSenderStopsYieldingToBusyGoroutines(t *testing.T) {
 			t.Errorf("quiet again: got %d yields in %d round trips, want one for each", got, requests)
 		}
 	})
+}
+
+// The node's shortest round trip is from before the load.
+func TestFewCallersDoNotWaitForEachOtherOnABusyCPU(t *testing.T) {
+	t.Parallel()
+	const fast, slow = 100 * time.Microsecond, 8 * timeSlice
+	for name, tc := range map[string]struct {
+		yieldTime, lastTrip time.Duration
+		callers             int
+		want                bool
+	}{
+		"the CPU is busy":        {slow, slow, fewCallers, true},
+		"many callers":           {slow, slow, fewCallers + 1, false},
+		"only the node is slow":  {fast, slow, fewCallers, false},
+		"the CPU is quiet again": {slow, fast, fewCallers, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				m := newOfflineGroup(1, guard.Settings{Limits: timing.Fixed(time.Second)}).members[0]
+				m.closed = true // so that no timer is set
+				s := &m.sender
+				s.rtt = rtt{min: fast, mean: fast, last: tc.lastTrip}
+				s.gosched = func() { time.Sleep(tc.yieldTime) }
+				s.yield()
+				s.byKey = make(map[string]*Request)
+				for caller := range tc.callers {
+					s.byKey[fmt.Sprint(caller)] = new(Request)
+				}
+				s.batches = []*sentBatch{{sentAt: time.Now(), requests: []*Request{s.byKey["0"]}}}
+				if got := s.maySend(); got != tc.want {
+					t.Errorf("may send beside a batch in flight: got %v, want %v", got, tc.want)
+				}
+			})
+		})
+	}
 }
