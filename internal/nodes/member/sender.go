@@ -22,6 +22,7 @@ type sender struct {
 
 	gosched      func()       // runtime.Gosched, except in tests
 	yieldsToSkip atomic.Int32 // see yield
+	busyUntil    atomic.Int64 // a timestamp, one rttWindow after a slow yield; see waitsForCPU
 
 	queue    []*Request          // for the next batch
 	byKey    map[string]*Request // the request that later ones about the same key wait for

@@ -86,14 +86,15 @@ func TestFewCallersDoNotWaitForEachOtherOnABusyCPU(t *testing.T) {
 	t.Parallel()
 	const fast, slow = 100 * time.Microsecond, 8 * timeSlice
 	for name, tc := range map[string]struct {
-		yieldTime, lastTrip time.Duration
-		callers             int
-		want                bool
+		yieldTime, sinceYield, lastTrip time.Duration
+		callers                         int
+		want                            bool
 	}{
-		"the CPU is busy":        {slow, slow, fewCallers, true},
-		"many callers":           {slow, slow, fewCallers + 1, false},
-		"only the node is slow":  {fast, slow, fewCallers, false},
-		"the CPU is quiet again": {slow, fast, fewCallers, false},
+		"the CPU is busy":        {slow, time.Second, slow, fewCallers, true},
+		"many callers":           {slow, time.Second, slow, fewCallers + 1, false},
+		"only the node is slow":  {fast, time.Second, slow, fewCallers, false},
+		"the CPU is quiet again": {slow, time.Second, fast, fewCallers, false},
+		"the CPU was busy once":  {slow, time.Minute, slow, fewCallers, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -104,6 +105,7 @@ func TestFewCallersDoNotWaitForEachOtherOnABusyCPU(t *testing.T) {
 				s.rtt = rtt{min: fast, mean: fast, last: tc.lastTrip}
 				s.gosched = func() { time.Sleep(tc.yieldTime) }
 				s.yield()
+				time.Sleep(tc.sinceYield)
 				s.byKey = make(map[string]*Request)
 				for caller := range tc.callers {
 					s.byKey[fmt.Sprint(caller)] = new(Request)
