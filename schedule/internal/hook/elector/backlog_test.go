@@ -101,7 +101,7 @@ func (e *election) askAlways(c contender, until time.Duration) {
 // The leader starts a job in each second from 1:00 to 1:10. The standby is asked until 1:13.
 func TestABusyStandbyDoubtsOnlyTheTicksSinceTheLastJob(t *testing.T) {
 	t.Parallel()
-	const warning = `tick may not have run" name=cron since=2000-01-01T00:01:09.5`
+	const warning = `tick may not have run" name=cron since=2000-01-01T00:01:09.000`
 	play := func(e *election) (leader, standby contender) {
 		leader, standby = e.joinWithoutGocron(), e.joinWithoutGocron()
 		e.askAlways(standby, 73*time.Second)
