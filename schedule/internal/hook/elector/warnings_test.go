@@ -3,6 +3,7 @@ package elector_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -163,5 +164,20 @@ func TestAnExpiredLeaseHasOneWarning(t *testing.T) {
 		_ = standby.IsLeader(context.Background())
 		e.sleepUntil(4 * time.Minute)
 		e.wantOnlyADoubtOf(standby, 2*time.Minute)
+	})
+}
+
+// An operator filters the log by the election's name.
+func TestALostLeaseIsLoggedWithTheNameOfItsElection(t *testing.T) {
+	t.Parallel()
+	inElection(t, "the leader is cut off", func(e *election) {
+		leader := e.join()
+		e.sleepUntil(10 * time.Second)
+		e.cut(leader)
+		e.sleepUntil(40 * time.Second)
+		got := e.log.Lines("schedule: lease lost")
+		if len(got) != 1 || !strings.Contains(got[0], " name=cron ") {
+			e.Errorf("got %q, want one line with name=cron", got)
+		}
 	})
 }
