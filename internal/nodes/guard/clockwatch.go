@@ -104,7 +104,10 @@ func (w *clockWatch) sampleOthers(except *Guard) {
 	}
 	done := make(chan struct{})
 	go func() { sampling.Wait(); close(done) }()
-	clock.SleepUnless(context.Background(), w.settings.Limits.MinorityWait, done)
+	select {
+	case <-done:
+	case <-time.After(w.settings.Limits.MinorityWait):
+	}
 }
 
 // countSteps returns two counts. The result same counts the nodes that recently showed a step of
