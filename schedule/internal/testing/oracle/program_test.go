@@ -227,7 +227,7 @@ func (p program) mayStartLate(j job) bool {
 }
 
 // canRepeat reports whether a job can have RepeatUnfinished.
-func (p program) canRepeat(j job) bool { return p.canStartLate(j) && j.StartAt == 0 && j.DST == 0 }
+func (p program) canRepeat(j job) bool { return p.canStartLate(j) && j.StartAt == 0 }
 
 func (p program) repeats(j job) bool { return (j.Repeats || p.Repeats) && p.canRepeat(j) }
 
