@@ -206,3 +206,14 @@ func TestALateReplyToAHealthCheckDoesNotUndoAnOperatorsAdmission(t *testing.T) {
 		wantNil(t, c.check())
 	})
 }
+
+// The circuit breaker can forget the dataset at any moment, as when it probes the node after a
+// freeze of the process.
+func TestAVoteSurvivesADatasetThatIsForgottenAfterItsHandshake(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *fakenode.Node) {
+		c := newClient(t, service, server)
+		wantNil(t, c.admit())
+		c.route.onKeyProbe = c.ForgetDataset
+		wantNil(t, c.vote("k"))
+	})
+}

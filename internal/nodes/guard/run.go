@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -139,10 +140,15 @@ func (g *Guard) admitFor(ctx context.Context, batch *redisnode.Batch) (refusal, 
 	return g.state.CheckAdmitted(info.state.Identity), nil
 }
 
+// forgottenID is expected in place of an empty ID, which would switch the scripts' check off. No
+// dataset has it. Suppose that a handshake ends at 03:00:00.000, and that the circuit breaker
+// forgets the dataset just after. The batch then sets no key, so readmitAndRetry may send it again.
+const forgottenID = "forgotten"
+
 // requestInfo makes a batch expect the dataset with this ID. The batch then also reads the node's
 // current ID and its recorded number of servers.
 func (g *Guard) requestInfo(batch *redisnode.Batch, id string) {
-	batch.Identity = id
+	batch.Identity = cmp.Or(id, forgottenID)
 	batch.WantReplication = true
 	if !g.settings.TrustReplicas {
 		batch.Record = g.nodeKey
