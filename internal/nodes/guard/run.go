@@ -97,6 +97,11 @@ func (g *Guard) runChecked(ctx context.Context, batch *redisnode.Batch) error {
 	return err
 }
 
+// forgottenID is expected in place of an empty ID, which would switch the scripts' check off. No
+// dataset has it. Suppose that a handshake ends at 03:00:00.000, and that the circuit breaker
+// forgets the dataset just after. The batch then sets no key, so readmitAndRetry may send it again.
+const forgottenID = "forgotten"
+
 // execGuarded executes a batch. The replies to its guarded calls count only if the INFO after them
 // shows the dataset with this ID.
 func (g *Guard) execGuarded(ctx context.Context, batch *redisnode.Batch, id string) error {
@@ -110,7 +115,7 @@ func (g *Guard) execGuarded(ctx context.Context, batch *redisnode.Batch, id stri
 		g.ForgetDataset()
 		return g.execSkippingVotes(ctx, batch, refusal)
 	}
-	g.requestInfo(batch, id)
+	g.requestInfo(batch, cmp.Or(id, forgottenID))
 	if err := g.Exec(ctx, batch); err != nil {
 		return err
 	}
@@ -140,15 +145,10 @@ func (g *Guard) admitFor(ctx context.Context, batch *redisnode.Batch) (refusal, 
 	return g.state.CheckAdmitted(info.state.Identity), nil
 }
 
-// forgottenID is expected in place of an empty ID, which would switch the scripts' check off. No
-// dataset has it. Suppose that a handshake ends at 03:00:00.000, and that the circuit breaker
-// forgets the dataset just after. The batch then sets no key, so readmitAndRetry may send it again.
-const forgottenID = "forgotten"
-
 // requestInfo makes a batch expect the dataset with this ID. The batch then also reads the node's
 // current ID and its recorded number of servers.
 func (g *Guard) requestInfo(batch *redisnode.Batch, id string) {
-	batch.Identity = cmp.Or(id, forgottenID)
+	batch.Identity = id
 	batch.WantReplication = true
 	if !g.settings.TrustReplicas {
 		batch.Record = g.nodeKey
