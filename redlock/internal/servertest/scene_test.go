@@ -239,11 +239,12 @@ func (s *scene) removeListedReplica() {
 	s.must(s.replica.Kill(), s.server.Restart(true))
 }
 
-// awaitVote waits until the node votes or is in quarantine, without an operator's admission.
-func (s *scene) awaitVote() {
-	waitUntil(s.T, "the node is admitted", func() bool {
-		return !s.service.Nodes(s.Context())[0].VotesFrom.IsZero()
-	})
+// confirmRemoval takes the steps of docs/failovers.md#removing-redis-replicas. The node must then
+// vote without a further admission.
+func (s *scene) confirmRemoval() {
+	s.must(s.service.Admit(s.Context()))
+	send("SENTINEL", "RESET", "shop")(s)
+	realclient.Lock(s.T, s.service, "after the removal")
 }
 
 // admitServer ends the first quarantine before the service starts.
