@@ -85,26 +85,25 @@ func TestADeployWarnsOfNoTickBeforeTheLastMark(t *testing.T) {
 	}
 }
 
-// The standby's clock is 1.2 s behind, and the leader also has a job for each second. So each read
-// shows a mark that is later than the tick, and even later than the standby's time.
-func TestADeployWarnsOfNoOldTickOnAStandbyWhoseClockIsBehind(t *testing.T) {
+// The standby's clock is 2 s behind, so it finds a mark as soon as its second tick is due. But that
+// is the mark of a run from the leader's queue, which may still have the first tick.
+func TestAMarkFromAQueueShortensNoWarningOfAStandbyWhoseClockIsBehind(t *testing.T) {
 	t.Parallel()
-	const lead, last = 900 * ms, tick + 10*s
+	const last, mark = tick + time.Minute, tick + time.Minute + s
 	r := newReplica()
-	for range 3 {
-		first, mark := r.ask("first"), r.now.Wall+lead
-		r.Check(first)
-		r.Learn([]Node{{Holder: "old", By: "old", Mark: mark, Asked: mark, Since: s}}, "")
-		first.job.matched = true
-		r.End(first, r.Check(first), errors.New("no"))
-		second := r.ask("second")
-		r.End(second, r.Check(second), errors.New("no"))
-		r.pass(5 * s)
-	}
+	r.Learn([]Node{{Holder: "old", Since: s}}, "")
+	r.noteQueue(r.ask("export"))
+	r.pass(time.Minute)
+	waiting := r.ask("report")
+	waiting.job.matched = true // known to be a crontab
+	r.Check(waiting)
+	r.Learn([]Node{{Holder: "old", By: "old", Mark: mark, Asked: mark, Since: s}}, "")
+	r.End(waiting, r.Check(waiting), errors.New("no"))
+	r.End(r.ask("another report"), Marked, errors.New("no"))
+	r.pass(15 * s)
 	r.Observe(r.now, "term", 10*s)
-	r.Learn([]Node{{Holder: "term", By: "old", Mark: last + lead, Asked: last + lead, Since: s}},
-		"term")
-	want := []Report{{Since: last - guard, Until: last, Reason: errChanged}}
+	r.Learn([]Node{{Holder: "term", By: "old", Mark: mark, Asked: mark, Since: s}}, "term")
+	want := []Report{{Since: tick, Until: last, Reason: errChanged}}
 	if got := r.Reports(); !slices.Equal(got, want) {
 		t.Errorf("got the warnings %+v, want %+v", got, want)
 	}
