@@ -125,8 +125,8 @@ func writeOverlay(dir string, files map[string]string) (string, error) {
 	return path, os.WriteFile(path, overlay, 0o600)
 }
 
-// timeoutFlag only ends a test that hangs. The longest test, TestOperator with moreSeeds, needs
-// more than six minutes of CPU time, and shares the processors with other tests.
+// timeoutFlag only ends a test that hangs. The longest simulations need minutes of CPU time, and
+// share the processors with other tests.
 const timeoutFlag = "-test.timeout=40m"
 
 // testFlags returns the flags that select the mutant's test, for go test or for a test binary.

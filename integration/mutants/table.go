@@ -18,3 +18,6 @@ var shortRun = []string{"QUORUMLOCK_SEEDS=600", "QUORUMLOCK_SEED=1"}
 
 // moreSeeds is for a fault that the default seeds of the tick simulation do not always reach.
 var moreSeeds = []string{"QUORUMLOCK_SEEDS=50"}
+
+// operatorSeeds is moreSeeds for TestOperator, whose seeds take much longer.
+var operatorSeeds = []string{"QUORUMLOCK_SEEDS=8"}
