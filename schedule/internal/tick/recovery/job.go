@@ -124,6 +124,10 @@ type Job struct {
 	unstarted atomic.Int64                // see Unstarted; the ID of a tick, or 0
 }
 
+// belongsToScheduler reports whether the job has the options of a Scheduler, and not those of
+// gocron. Only a job of the application's own gocron has a Gate.
+func (j *Job) belongsToScheduler() bool { return j.Gate == nil }
+
 // Claiming records that an on-time claim of the tick at the given time is in progress. When the
 // claim has ended, the caller must first call Claimed, and then the returned function.
 //
