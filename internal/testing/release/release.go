@@ -16,8 +16,8 @@ import (
 
 // Version and commit name the last release. A rolling deploy is promised only from there.
 const (
-	Version = "v0.19.0"
-	commit  = "7236f37b"
+	Version = "v0.20.0"
+	commit  = "00815ec7"
 )
 
 // building lets one build run at a time. With an empty cache, concurrent builds would each compile
@@ -50,14 +50,6 @@ func BuildIn(tb testing.TB, module string, files ...string) (binary string) {
 	// With -trimpath, the build cache is reused although the directory differs each time.
 	run(tb, dir, "env", "GOWORK=off", "go", "build", "-trimpath", "-o", "binary", "./program")
 	return filepath.Join(dir, "binary")
-}
-
-// ReadFile returns the text that a file had in the release, without the space around it. Its path
-// is relative to the test's directory. ReadFile skips the test as Build does.
-func ReadFile(tb testing.TB, path string) string {
-	tb.Helper()
-	requireCommit(tb)
-	return run(tb, ".", "git", "show", commit+":./"+filepath.ToSlash(path))
 }
 
 func requireCommit(tb testing.TB) {
