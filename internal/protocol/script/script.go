@@ -5,6 +5,7 @@ import (
 	"crypto/sha1"
 	_ "embed"
 	"encoding/hex"
+	"strings"
 )
 
 // MaxKeys is the maximum number of keys in one call of a script.
@@ -85,6 +86,12 @@ var AcquireText = maxTTLText + nodeText + acquireText
 
 // Writable checks whether a node would accept a lock.
 var Writable = New("writable", writableText, 2)
+
+// DeniesOnlyOtherCommands reports whether an error reply to Writable says that the node votes, but
+// denies a command that releases or ticks need.
+func DeniesOnlyOtherCommands(reply string) bool {
+	return strings.HasSuffix(reply, ", although it can take a free lock")
+}
 
 // The scripts for locks, and Admit, which runs the restart guard's handshake.
 var (

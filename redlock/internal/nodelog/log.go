@@ -179,7 +179,7 @@ func (l *Log) Failure(node int, err error) {
 
 // Recovery logs that a failing node answers again, or else why it is still not usable.
 func (l *Log) Recovery(node int) {
-	if err := l.nodes.CachedReport(node).Err; redisnode.ReplyText(err) != "" {
+	if err := voteErr(l.nodes, node); redisnode.ReplyText(err) != "" {
 		l.Refusal(node, err)
 	} else {
 		l.refusals[node].clear()

@@ -67,6 +67,10 @@ func (l *Log) Refusal(node int, err error) {
 		l.logEndOfRefusal(node)
 		return
 	}
+	if stillVotes(err) {
+		l.logMissingPermission(node, err)
+		return
+	}
 	d := diagnosis.Of(err)
 	isNew := l.refusals[node].add(d)
 	if isNew {

@@ -137,7 +137,7 @@ func (l *Log) checkVotes(reported, failed vote.Set) (change voteChange) {
 // countVotes reads the state of each node, and notes which are in quarantine. v.mu must be held.
 func (v *voteLog) countVotes(nodes *member.Group) (count voteCount) {
 	for node := range nodes.Len() {
-		err, bit := nodes.CachedReport(node).Err, vote.Set(1)<<node
+		err, bit := voteErr(nodes, node), vote.Set(1)<<node
 		if err == nil {
 			count.voting++
 			if v.quarantined.Has(node) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -89,4 +90,30 @@ func TestRealUserWithoutACommandOfJobsIsNotReady(t *testing.T) {
 			t.Errorf("without %s: got %v, want ErrNoQuorum", command, err)
 		}
 	}
+}
+
+// The log of such a user names the commands, and keeps "quorum lost" for a real outage.
+func TestRealUserWithoutACommandOfJobsHasAQuorumUntilAnOutage(t *testing.T) {
+	t.Parallel()
+	f := onRealNodes(t, 1, redisproc.WithACL("user locks on >secret ~* &* +@all -hkeys -hlen"))
+	var log fixture.LogBuffer
+	c := f.admitted(redlock.Config{Addrs: f.asUser(), Logger: log.Logger()})
+	logs := func(text string) func() bool {
+		return func() bool { return strings.Contains(log.String(), text) }
+	}
+	for range 2 { // the first trial has been logged in full when the second ends
+		c.Nodes(t.Context())
+	}
+	waitUntil(t, "the log names the commands", logs("may not run HLEN, HKEYS,"))
+	f.mustUnlock(f.mustLock(c, "k"))
+	if logs("quorum lost")() || logs("not usable")() {
+		t.Errorf("the lock works, but the log says:\n%s", log.String())
+	}
+	f.do([]int{0}, "ACL", "SETUSER", "locks", "-set")
+	waitUntil(t, "the denial of all locks is logged", func() bool {
+		c.Nodes(t.Context())
+		return logs("quorum lost")() && logs("not usable")()
+	})
+	f.do([]int{0}, "ACL", "SETUSER", "locks", "+set")
+	waitUntil(t, "the end of the outage is logged", logs("quorum restored"))
 }
