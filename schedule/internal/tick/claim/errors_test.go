@@ -54,3 +54,30 @@ func TestErrorOfTickTakenBySelf(t *testing.T) {
 		}
 	})
 }
+
+// Only the errors that have a line of their own are left out of a tick's line.
+func TestReasonKeepsAnErrorOfTheJobsKeys(t *testing.T) {
+	t.Parallel()
+	for reply, want := range map[string]string{
+		"ERR user_script:12: attempt to compare nil": "attempt to compare nil",
+		"WRONGTYPE Operation against a key":          "give each application its own Prefix",
+		"NOPERM No permissions to access a key":      "to access a key",
+		"CROSSSLOT Keys in request":                  "Keys in request",
+		"OOM command not allowed":                    ": Redis is out of memory at n:1\n",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			node := fakenode.New("n:1")
+			client := clientOn(t, redlock.Config{}, node.Link())
+			defer client.Close()
+			_, _ = client.TryLock(t.Context(), "handshake")
+			time.Sleep(90 * time.Second)
+			node.Refuse(reply, "claim")
+			deadline := time.Now().Add(time.Second)
+			err := newClaimer(client).try(t.Context(), tickAt(time.Now()), deadline, yieldToRecord).err
+			got := err.(*Error).Reason() + "\n"
+			if !strings.Contains(got, want) || strings.Contains(got, "unavailable") {
+				t.Errorf("%s: got %q, want %q, and no claim that Redis is unavailable", reply, got, want)
+			}
+		})
+	}
+}
