@@ -168,6 +168,17 @@ func WithoutStartTime(opts []gocron.JobOption) []gocron.JobOption {
 	return without(opts, "startTime")
 }
 
+// OverridesStartTime reports whether opts have a WithStartImmediately that no start time follows.
+func OverridesStartTime(opts []gocron.JobOption) bool {
+	for _, opt := range slices.Backward(opts) {
+		applied, err := apply(reflect.ValueOf(opt))
+		if err == nil && (isSet(applied, "startImmediately") || isSet(applied, "startTime")) {
+			return isSet(applied, "startImmediately")
+		}
+	}
+	return false
+}
+
 // WithoutSingletonMode returns a copy of opts that lacks WithSingletonMode.
 func WithoutSingletonMode(opts []gocron.JobOption) []gocron.JobOption {
 	return without(opts, "singletonMode")

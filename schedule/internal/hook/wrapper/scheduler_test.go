@@ -269,11 +269,10 @@ func TestNewSchedulerWarnsOfALongIntervalThatItCannotAlign(t *testing.T) {
 		id := gocron.WithIdentifier(uuid.New())
 		p.add(gocron.DurationJob(time.Minute), 0, id)
 		p.add(gocron.DurationJob(time.Hour), 0, id, gocron.WithLimitedRuns(1))
-		p.wantNoWarning()
+		p.wantOnly("WARN", "WithLimitedRuns counts on each replica")
 		p.add(gocron.DurationJob(time.Hour), 0, id)
 		p.add(gocron.DurationJob(time.Hour), 0, id)
-		p.wantWarning("not aligned")
-		if warnings := p.log.Lines("WARN"); len(warnings) != 1 {
+		if warnings := p.log.Lines("not aligned"); len(warnings) != 1 {
 			f.Errorf("got the warnings %q, want one", warnings)
 		}
 	})

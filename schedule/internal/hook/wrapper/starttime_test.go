@@ -2,6 +2,7 @@ package wrapper_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -154,5 +155,85 @@ func TestAStartTimeHidesNoTickOfAOneTimeJob(t *testing.T) {
 		f.UntilMinute(6)
 		f.WantRunsAfter(0, 2*time.Minute)
 		f.WantReports("1 missed")
+	})
+}
+
+func startNow() gocron.JobOption { return gocron.WithStartAt(gocron.WithStartImmediately()) }
+
+func TestALaterStartImmediatelyOverridesAStartTime(t *testing.T) {
+	const day = 24 * time.Hour // the first is Saturday, 1 January
+	three := gocron.NewAtTimes(gocron.NewAtTime(3, 0, 0))
+	t.Parallel()
+	for name, c := range map[string]struct {
+		when        gocron.JobDefinition
+		start, next time.Duration
+	}{
+		"crontab":  {everyFiveMinutes(), time.Hour, 5 * time.Minute},
+		"interval": {gocron.DurationJob(10 * time.Minute), 63 * time.Minute, 3 * time.Minute},
+		"days":     {gocron.DailyJob(2, three), 9 * day, day + 3*time.Hour},
+		"weeks": {gocron.WeeklyJob(2, gocron.NewWeekdays(time.Monday), three), 37 * day,
+			9*day + 3*time.Hour},
+		"months": {gocron.MonthlyJob(3, gocron.NewDaysOfTheMonth(5), three), 151 * day, // 31 May
+			35*day + 3*time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				f.UntilMinute(0.5)
+				start := gocron.WithStartAt(gocron.WithStartDateTime(f.At(c.start).UTC()))
+				a := f.program("a", gocron.WithGlobalJobOptions(start))
+				job := a.add(c.when, 0, startNow())
+				f.UntilMinute(2)
+				if next, err := job.NextRun(); !next.Equal(f.At(c.next)) {
+					f.Errorf("got the next run at %v, %v, want %v", next, err, f.At(c.next))
+				}
+				a.wantNoWarning()
+				f.WantReports()
+			})
+		})
+	}
+}
+
+func TestALaterStartTimeOutlastsStartImmediately(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		a := f.program("a", gocron.WithGlobalJobOptions(startNow()))
+		a.add(lockertest.EveryMinute(), 0, f.startAt(4*time.Minute))
+		f.UntilMinute(4.5)
+		f.WantRunsAfter(time.Second, 4*time.Minute)
+	})
+}
+
+func TestAStartTimeFromTheClockIsNamedAsTheCause(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		boot := func(name string) *program {
+			p := f.program(name)
+			p.add(gocron.DurationJob(time.Minute), 0,
+				gocron.WithStartAt(gocron.WithStartDateTime(time.Now().Add(3*time.Minute))))
+			p.wantOnly("WARN", "start time seems to come from time.Now")
+			return p
+		}
+		f.SleepUntil(time.Second + 7*time.Microsecond)
+		a := boot("a")
+		time.Sleep(5*time.Minute + time.Second)
+		a.Stop()
+		boot("b")
+		f.UntilMinute(10)
+		missed := f.Missed()
+		if len(missed) == 0 || !strings.Contains(missed[0].Err.Error(), "before the job's start time") {
+			f.Errorf("got the reports %v, want one that names the start time", missed)
+		}
+	})
+}
+
+func TestOnlyARecurringJobIsWarnedOfItsOwnBounds(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		a, once := f.program("a"), gocron.WithLimitedRuns(1)
+		a.Job("fixed", lockertest.EveryMinute(), time.Second, 0, f.startAt(time.Hour))
+		a.Job("phase", gocron.DurationJob(time.Minute), time.Second, 0, f.startAt(time.Second+7))
+		a.Job("one-time", f.oneTimeAt(time.Hour), time.Second, 0, once)
+		a.Job("local", lockertest.EveryMinute(), time.Second, 0, once,
+			gocron.WithDisabledDistributedJobLocker(true))
+		a.wantNoWarning()
+		a.add(lockertest.EveryMinute(), 0, once)
+		a.wantOnly("WARN", "WithLimitedRuns counts on each replica")
 	})
 }

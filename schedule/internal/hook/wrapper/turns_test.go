@@ -128,7 +128,7 @@ func TestLimitedRunAtTheStartWaitsForOtherReplicas(t *testing.T) {
 		f.WantRunsAfter(0, time.Minute, 65*time.Second)
 		f.WantReports()
 		for _, p := range all {
-			p.wantNoWarning()
+			p.wantOnly("WARN", "WithLimitedRuns counts on each replica")
 			p.wantNothingLeft()
 		}
 	})

@@ -43,9 +43,27 @@ func (j *lockedJob) warnOfPlan() {
 		j.warn("schedule: one-time jobs share a name", "of two with the same time, only one runs, even"+
 			" if different replicas add them: give each a name of its own with gocron.WithName")
 	}
+	j.warnOfOwnBounds()
 	if j.repeatRemedy != "" {
 		j.warn("schedule: the job does not get the global RepeatUnfinished",
 			j.repeatRemedy+", or give the job RepeatUnfinished(false)")
+	}
+}
+
+// warnOfOwnBounds warns of a recurring job whose start or end differs between the replicas.
+func (j *lockedJob) warnOfOwnBounds() {
+	// A start within the first interval only sets the phase, which warnIfUnaligned covers.
+	leavesTicksOut := j.Start.After(j.scheduler.traits.Clock.Now().Add(j.unaligned))
+	switch {
+	case !j.hasTicks(), j.isOneTime():
+	case j.LimitedRuns:
+		j.warn("schedule: gocron.WithLimitedRuns counts on each replica", "three replicas run the job"+
+			" three times as often: for one limit, use gocron.OneTimeJob or gocron.WithStopAt with"+
+			" fixed times")
+	case leavesTicksOut && !isChosen(j.Start):
+		j.warn("schedule: the job's start time seems to come from time.Now", "each deploy then misses"+
+			" ticks, or adds a run on each replica: remove gocron.WithStartAt, or pass the same whole"+
+			" second in every process")
 	}
 }
 
