@@ -76,6 +76,12 @@ func (o Other) Shares(at time.Time) bool {
 // HasRoundedTick reports whether the schedule has one tick, of which only the second is known.
 func (o Other) HasRoundedTick() bool { return !o.once.IsZero() }
 
+// IsInterval reports whether the description is that of a fixed interval.
+func (o Other) IsInterval() bool {
+	_, ok := o.spec().Schedule.(gocron.DurationJobSchedule)
+	return ok
+}
+
 // Times returns the scheduled times in (after, until], oldest first. Of thousands, it returns only
 // the newest. It cannot rebuild a list of several times, or a shortened description.
 func (o Other) Times(after, until time.Time) []time.Time {

@@ -74,6 +74,8 @@ type Job struct {
 
 	// Added is when this replica got the job.
 	Added clock.Reading
+	// Defined is when the application passed the job, if Added is just before its first tick instead.
+	Defined clock.Reading
 	// OwedSince, if not zero, makes scans check all ticks after this time, even if the nodes do not
 	// know the job. It is for a one-time job that is added after its time, and is to be caught up.
 	OwedSince time.Time

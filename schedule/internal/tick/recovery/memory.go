@@ -114,6 +114,7 @@ func (j *Job) resume(now time.Time) {
 	if schedule := j.Ticks.Recorder.Description(); schedule != s.schedule {
 		s.schedule = schedule
 		s.added = cmp.Or(j.firstAdded, j.Added)
+		s.defined = cmp.Or(j.Defined, s.added)
 		s.closedUntil = time.Time{}
 		s.skim = skimState{from: j.Scanner.config.Clock.At(s.added)}
 		s.skimmed = span{}

@@ -26,7 +26,7 @@ import (
 // warning, and stores nothing.
 //
 // A job from Add has no removed ticks. Between its two schedules, a version of the service without
-// the job may have been deployed. So nothing proves that the ticks were due.
+// the job may have been deployed. So nothing proves that the ticks were due; see edited.go.
 
 // withRemovedTicks returns the given ticks plus the removed ticks, oldest first. The argument from
 // is the result of scanStart.
@@ -139,25 +139,36 @@ func (j *Job) warnOfRemoved(ticks []pastTick) {
 
 // endedBySince returns the schedule that the nodes stored before the present one, with its end set
 // to the row's Since. It returns nothing unless isEndedBySince holds for that schedule.
+func (l *lineage) endedBySince() []jobscript.FormerSchedule {
+	f, found := previousSchedule(l.byNode, l.isEndedBySince)
+	if !found {
+		return nil
+	}
+	f.Until = l.job.Row.Rescheduled.UnixMilli() - 1
+	return []jobscript.FormerSchedule{f}
+}
+
+// previousSchedule returns the schedule that the nodes stored before the present one, if it counts.
 //
 // A node that was down may have missed a change, and then names an older schedule. So of the nodes
 // that store any former schedule, more than half must name the same one.
-func (l *lineage) endedBySince() []jobscript.FormerSchedule {
-	nodes := make(map[string]int)
-	starts := make(map[string]int64)
-	for _, stored := range l.byNode {
-		if f := stored[0]; l.isEndedBySince(f) {
-			nodes[f.Description]++
-			starts[f.Description] = max(starts[f.Description], f.Since)
+func previousSchedule(
+	byNode [][]jobscript.FormerSchedule, counts func(jobscript.FormerSchedule) bool,
+) (_ jobscript.FormerSchedule, found bool) {
+	named := make(map[string][]jobscript.FormerSchedule)
+	for _, stored := range byNode {
+		if f := stored[0]; counts(f) {
+			named[f.Description] = append(named[f.Description], f)
 		}
 	}
-	for description, n := range nodes {
-		if 2*n > len(l.byNode) {
-			return []jobscript.FormerSchedule{{Description: description, Since: starts[description],
-				Until: l.job.Row.Rescheduled.UnixMilli() - 1}}
+	for _, all := range named {
+		if 2*len(all) > len(byNode) {
+			return slices.MaxFunc(all, func(a, b jobscript.FormerSchedule) int {
+				return cmp.Compare(a.Since, b.Since)
+			}), true
 		}
 	}
-	return nil
+	return jobscript.FormerSchedule{}, false
 }
 
 // isEndedBySince reports whether the row's Since dates the edit that ended a stored schedule.

@@ -76,6 +76,7 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, readAt, now tim
 	b := j.classify(r, allNodes, ticks, now)
 	b = j.resolve(ctx, b, ticks, now)
 	j.warnOfRemoved(b.doubtful)
+	b.recheckBy(j.checkEdit(r, ticks, now))
 	b.recheckBy(j.closeOverdueRuns(ctx, r, now))
 	for _, t := range b.missed { // the nodes may lose their data before the next try
 		j.local.addUnresolved(t.At)

@@ -17,6 +17,7 @@ import (
 type scanState struct {
 	schedule string        // the description of the schedule that was last scanned
 	added    clock.Reading // since when this replica has had that schedule
+	defined  clock.Reading // like added, but by Job.Defined; zero once checkEdit is done
 
 	nextScan    time.Time           // by the monotonic clock; zero before the first pass
 	times       *spec.PastTimes     // cached scheduled times; may be nil between scans
