@@ -28,3 +28,10 @@ func (f callFacts) ending() runs.Ending {
 	}
 	return runs.Interrupted
 }
+
+// succeedsAfterStop reports whether only the task's nil error keeps the run from being interrupted.
+func (f callFacts) succeedsAfterStop() bool {
+	silent := f
+	silent.hasErrorResult = false
+	return f.ending() == runs.Returned && silent.ending() == runs.Interrupted
+}

@@ -84,7 +84,11 @@ func (w *wrappedTask) run() (result error) {
 		panicked := recover()
 		c.run.NotePanic(panicked)
 		c.run.Err = cmp.Or(c.run.Err, w.lockError(ctx, c))
-		c.ending = w.factsAtEnd(ctx, c, facts).ending()
+		facts = w.factsAtEnd(ctx, c, facts)
+		c.ending = facts.ending()
+		if facts.succeedsAfterStop() {
+			w.log.SucceededAfterStop(w.plan.Name, c.run.Tick.At)
+		}
 		detach()
 		c.returned.Store(true)
 		if facts.staleArgument {

@@ -25,11 +25,15 @@ type Reporter struct {
 	latest map[string]chan struct{} // by job: closed when its latest call has returned
 }
 
-// NotRun reports why this replica does not run a tick that c has claimed.
+// NotRun reports why this replica does not run a tick that c has claimed. For a skipped tick, it
+// can block like Claimer.MetLongRun.
 func (r *Reporter) NotRun(c *claim.Claimer, tick Tick, err error) {
-	if !tick.Manual && c.Access.AwaitsNewNodes(err) {
+	switch {
+	case !tick.Manual && c.Access.AwaitsNewNodes(err):
 		r.Log.BeforeStart(tick.Job, tick.At, err)
-	} else {
+	case errors.Is(err, claim.ErrTickOverlap) && c.MetLongRun(tick.At):
+		r.Log.SkippedByLongRun(tick.Job, tick.At, err)
+	default:
 		r.Log.NotRun(tick.Job, tick.At, err)
 	}
 	if errors.Is(err, claim.ErrTickWaits) { // this replica may still run it

@@ -21,6 +21,8 @@ type Run struct {
 	Event
 	// FailureAttrs returns more attributes for the log line of a failure. It may be nil.
 	FailureAttrs func(at time.Time, attempt int) []any
+	// Interrupted makes that line say that the run was interrupted, although Err does not.
+	Interrupted bool
 
 	runner  *Runner
 	job     Job
@@ -33,7 +35,7 @@ type Run struct {
 	called  bool              // the Observer has got the start
 	unknown bool              // without Err, nothing shows whether the work is done
 	stack   []byte            // of a panic
-	settle  func(stored bool) // set by End; see ticklog.Log.SendingResult
+	settle  func(stored bool) // set by Store; see ticklog.Log.SendingResult
 }
 
 // Context returns the context of the run. Close cancels it.
@@ -72,7 +74,6 @@ func (r *Run) End() {
 	r.Took = time.Since(r.entry.began)
 	r.untrack()
 	r.Err = WithCause(r.ctx, control.ErrRunCanceled, r.Err)
-	r.settle = r.runner.Reporter.Log.SendingResult(r.Tick.Job, r.Tick.At, r.resultText())
 }
 
 // resultText describes the result for the log.
@@ -89,6 +90,7 @@ func (r *Run) resultText() string {
 // Store sends Err to the nodes as the result. For a repeatable run, it blocks until a majority has
 // the result, or the run's context ends.
 func (r *Run) Store() {
+	r.settle = r.runner.Reporter.Log.SendingResult(r.Tick.Job, r.Tick.At, r.resultText())
 	began := r.job.dueAt(r.grant).Add(r.Late)
 	if !r.Repeatable() {
 		r.grant.RecordResult(r.outcome(), began, r.Took, r.Err)
@@ -130,7 +132,9 @@ func (r *Run) release(lock *redlock.Lock) {
 // It returns false if a result was sent, and no majority has confirmed it.
 func (r *Run) awaitResult() (stored bool) {
 	stored = r.grant.AwaitResult()
-	r.settle(stored)
+	if r.settle != nil {
+		r.settle(stored)
+	}
 	if r.job.Recovery != nil {
 		r.job.Recovery.RunEnded(r.grant)
 	}
@@ -147,7 +151,11 @@ func (r *Run) logEnd() {
 		if r.FailureAttrs != nil {
 			attrs = append(attrs, r.FailureAttrs(r.Tick.At, r.Tick.Attempt)...)
 		}
-		attrs = append(attrs, "error", errtext.Short(r.Err))
+		err := r.Err
+		if r.Interrupted {
+			err = fmt.Errorf("%w: %w", ledger.ErrInterrupted, err)
+		}
+		attrs = append(attrs, "error", errtext.Short(err))
 		if r.stack != nil {
 			attrs = append(attrs, "stack", string(r.stack))
 		}

@@ -33,6 +33,17 @@ func Reason(err error) error {
 	return safetext.Error(err)
 }
 
+// importance ranks the reasons of several ticks, of which a summary shows only one.
+func importance(err error) int {
+	switch {
+	case errors.As(err, new(longRunError)):
+		return 2
+	case NamesNodes(err):
+		return 1
+	}
+	return 0
+}
+
 // reasonOfMany is like Reason, for a summary. It also strips the name from a failed round.
 func reasonOfMany(err error) error {
 	if !NamesNodes(err) || errors.As(err, new(tickError)) {

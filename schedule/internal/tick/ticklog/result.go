@@ -42,3 +42,10 @@ func (l *Log) flushResults() {
 		l.logResult(r.(*result))
 	}
 }
+
+// SucceededAfterStop logs a task that has returned nil after a stop had ended its context. It is no
+// warning, because the task may well have finished.
+func (l *Log) SucceededAfterStop(job string, at time.Time) {
+	l.logger.Info("schedule: task returned nil after its context had ended; the run counts as"+
+		" succeeded", jobAttr(job), "at", at, "advice", "if the task stops early, return ctx.Err()")
+}

@@ -85,3 +85,20 @@ func TestRareFailuresAreLoggedIndividually(t *testing.T) {
 		}
 	})
 }
+
+// A slow poll must not hide the run of another job that hangs.
+func TestASummaryKeepsTheAdviceForALongRun(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		log, out := newLog(slog.LevelWarn)
+		log.NotRun("poll", time.Now(), claim.ErrTickOverlap)
+		log.SkippedByLongRun("export", time.Now(), claim.ErrTickOverlap)
+		log.NotRun("poll", time.Now(), claim.ErrTickOverlap)
+		log.Flush()
+		lines := out.all()
+		if len(lines) != 2 || strings.Contains(lines[0], hangAdvice) ||
+			!strings.Contains(lines[1], `long_run=export advice="`+hangAdvice) {
+			t.Errorf("got %q, want two lines, and the advice to cancel only in the second", lines)
+		}
+	})
+}
