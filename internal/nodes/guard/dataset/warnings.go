@@ -102,7 +102,7 @@ func (s *State) deadEntriesWarning() string {
 		return ""
 	}
 	return "is a pair whose sentinels list further servers, so it can stop voting after a restart" +
-		" of its primary: " + resetSentinels
+		" of its primary, and a new Prefix may never start: " + resetSentinels
 }
 
 // isVotingSteadily reports whether the node voted at its last admission, and has not changed
