@@ -9,7 +9,8 @@ var All = slices.Concat(voteMutants, quorumMutants, memberMutants, guardMutants,
 	requestMutants, controlMutants, protocolMutants, simMutants, clusterMutants, joiningMutants,
 	precedenceMutants, bidMutants, takeoverMutants, nightMutants,
 	listsMutants, planMutants, sourceMutants, editMutants, rosterMutants, stallMutants, onceMutants,
-	historyMutants, recountMutants, repeatMutants, failoverMutants, unfiredMutants, hotNameMutants,
+	historyMutants, recountMutants, repeatMutants, traceMutants,
+	failoverMutants, unfiredMutants, hotNameMutants,
 	keyHookMutants, serverMutants, accessMutants, datasetMutants, driverMutants,
 	countedMutants, handoverMutants, causeMutants, jumpMutants, forgetMutants)
 

@@ -3,11 +3,12 @@ package servertest
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"strings"
 	"testing"
 
-	"github.com/quorumlock/quorumlock/internal/testing/fixture"
+	"github.com/quorumlock/quorumlock/internal/testing/logtest"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -96,8 +97,9 @@ func TestRealUserWithoutACommandOfJobsIsNotReady(t *testing.T) {
 func TestRealUserWithoutACommandOfJobsHasAQuorumUntilAnOutage(t *testing.T) {
 	t.Parallel()
 	f := onRealNodes(t, 1, redisproc.WithACL("user locks on >secret ~* &* +@all -hkeys -hlen"))
-	var log fixture.LogBuffer
-	c := f.admitted(redlock.Config{Addrs: f.asUser(), Logger: log.Logger()})
+	var log logtest.Buffer
+	logger := slog.New(slog.NewTextHandler(&log, nil))
+	c := f.admitted(redlock.Config{Addrs: f.asUser(), Logger: logger})
 	logs := func(text string) func() bool {
 		return func() bool { return strings.Contains(log.String(), text) }
 	}

@@ -72,7 +72,7 @@ func (j *Job) timesBeforeEdit(
 	r ledger.Snapshot, former jobscript.FormerSchedule, edit time.Time,
 ) []time.Time {
 	other := j.Spec.Other(j.Spec.Unshorten(former.Description, r.Offsets))
-	if inherits := other.SameCalendar && j.Gate == nil; inherits || other.HasRoundedTick() {
+	if inherits := other.SameCalendar && j.belongsToScheduler(); inherits || other.HasRoundedTick() {
 		return nil
 	}
 	after := slices.MaxFunc([]time.Time{time.UnixMilli(former.Since), j.NotBefore, r.PrunedUpTo(),
