@@ -95,7 +95,6 @@ func (r *row) update(run func(context.Context, Tick) error) {
 // which the row has moved without the sender's knowledge. If only the spread has changed, the
 // sender asks again once it has read the new schedule.
 func (j *job) refusesBulkRerun(req jobscript.Control) bool {
-	isBulk := req.Kind == jobscript.ControlRerun && req.Reason != ""
-	return isBulk && req.Reason != operate.BulkReason(j.ticks.Recorder.Description()) &&
+	return req.IsBulkRerun() && req.Reason != operate.BulkReason(j.ticks.Recorder.Description()) &&
 		!j.spec.Has(time.UnixMilli(req.At))
 }

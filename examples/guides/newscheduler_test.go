@@ -175,3 +175,40 @@ func TestTheEndOfTheProgramsContextIsReportedAsAnInterruption(t *testing.T) {
 		}
 	})
 }
+
+func addNightlyExport(scheduler gocron.Scheduler, export func(context.Context, time.Time) error) {
+	must(scheduler.NewJob(gocron.CronJob("0 3 * * *", false),
+		gocron.NewTask(func(ctx context.Context) error {
+			tick, _ := schedule.TickFromContext(ctx)
+			return export(ctx, tick.Local()) // not time.Now(): the run can be late
+		}), gocron.WithName("export"), schedule.CatchUpMissed(20*time.Hour)))
+}
+
+func TestTheNightlyExportGetsItsOwnDateAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nodes, night := redlocktest.Start(t, 1), time.Now().Add(3*time.Hour)
+		dates := make(chan time.Time, 2)
+		runBriefly := func() {
+			client := newClient(t, nodes)
+			scheduler := must(withLocker(client))
+			addNightlyExport(scheduler, func(_ context.Context, date time.Time) error {
+				dates <- date
+				return nil
+			})
+			scheduler.Start()
+			time.Sleep(2 * time.Minute)
+			check(t, scheduler.Shutdown())
+			check(t, client.Close())
+		}
+		runBriefly()
+		time.Sleep(7 * time.Hour)
+		runBriefly()
+		if len(dates) != 1 {
+			t.Fatalf("got %d runs, want one", len(dates))
+		}
+		if got := <-dates; !got.Equal(night) {
+			t.Errorf("got the date %v, want %v", got, night)
+		}
+	})
+}

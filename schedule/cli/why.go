@@ -8,6 +8,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/ticktime"
 	"github.com/quorumlock/quorumlock/schedule/internal/operator/bulk"
+	"github.com/quorumlock/quorumlock/schedule/internal/operator/operate"
 )
 
 // why shows the status of the ticks that fit a time. If none fits, it names the nearest tick.
@@ -69,7 +70,7 @@ func (t *tool) remedy(job string, h ledger.JobHistory, tick ledger.TickStatus) s
 			ticktime.UTC(run.At), printable(run.Replica), t.suggestOn("cancel", job))
 	case h.ExactlyOnce, h.HasRunLock, tick.Status == ledger.StatusPaused:
 		return ""
-	case tick.Status.IsRerunnable() && bulk.IsEligible(tick) && !bulk.HasMoved(h, tick.At):
+	case tick.Status.IsRerunnable() && bulk.IsEligible(tick) && !operate.HasMoved(h, tick.At):
 		return tick.Remedy() + ": " + t.suggestOn("rerun", job, jsonTime(tick.At))
 	}
 	return ""

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/schedule/internal/operator/bulk"
+	"github.com/quorumlock/quorumlock/schedule/internal/operator/operate"
 	"github.com/quorumlock/quorumlock/schedule/status/internal/command"
 )
 
@@ -47,7 +47,7 @@ func (v view) incidentRemedy(in incident) string {
 		forget = v.advise("This replica has none of these jobs. If they were deleted or renamed, use"+
 			" Forget to remove them from the list", command.Forget)
 	}
-	canStart := func(t jobTick) bool { return t.pruned == 0 && !bulk.HasMoved(t.job.JobHistory, t.At) }
+	canStart := func(t jobTick) bool { return t.pruned == 0 && !operate.HasMoved(t.job.JobHistory, t.At) }
 	if i := slices.IndexFunc(in.ticks, canStart); i >= 0 {
 		return otherwise(forget, v.advise(in.ticks[i].Remedy(), "rerun-all"))
 	}

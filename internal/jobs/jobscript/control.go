@@ -242,3 +242,6 @@ func parseNumbers(texts []string, numbers []int64) bool {
 	}
 	return true
 }
+
+// IsBulkRerun reports whether c asks for one of many reruns, as those of an incident.
+func (c Control) IsBulkRerun() bool { return c.Kind == ControlRerun && c.Reason != "" }

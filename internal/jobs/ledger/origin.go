@@ -13,9 +13,14 @@ import (
 // rerun. The rerun replaces the result that showed the failure. The status page counts how many of
 // the missed ticks from 07:50 to 08:10 were rerun. Without the Origin, the page would count the
 // rerun of 08:00 too.
+//
+// It ends with againMark if the tick's latest rerun has replaced a run that had not failed.
 type Origin string
 
-const originPrefix = ".o"
+const (
+	originPrefix = ".o"
+	againMark    = "-again"
+)
 
 // ErrorID returns a hash that identifies the error of a failed tick without showing its text. It
 // returns "" for any other tick. Only the first line of the error counts, as in a PrunedSpan.
@@ -29,10 +34,19 @@ func (t TickStatus) ErrorID() string {
 
 // RerunOrigin returns the Origin for a rerun of the tick.
 func (t TickStatus) RerunOrigin() Origin {
+	origin := t.Status.String() + t.ErrorID()
 	if t.Rerun {
-		return t.Origin
+		origin = strings.TrimSuffix(string(t.Origin), againMark)
 	}
-	return Origin(t.Status.String() + t.ErrorID())
+	if t.EndedWithoutFailure() {
+		origin += againMark
+	}
+	return Origin(origin)
+}
+
+// RepeatsFinishedRun reports whether the tick's rerun has replaced a run that had not failed.
+func (t TickStatus) RepeatsFinishedRun() bool {
+	return strings.HasSuffix(string(t.Origin), againMark)
 }
 
 // MayBe reports whether o is unknown, or has the status and the error. An empty ID matches any.

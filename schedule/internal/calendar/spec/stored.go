@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -26,6 +27,12 @@ func (s Stored) Next(after time.Time) time.Time {
 		return next[0]
 	}
 	return time.Time{}
+}
+
+// HasEnded reports whether the schedule is known to have no tick after the given time.
+func (s Stored) HasEnded(now time.Time) bool {
+	last := cmp.Or(s.once, s.bounds.Bounds.StopAt)
+	return !last.IsZero() && last.Before(now)
 }
 
 // Keeps reports whether the schedule is known to still have a past tick of the job, if only with

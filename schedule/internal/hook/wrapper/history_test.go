@@ -11,18 +11,16 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/testing/lockertest"
 )
 
-func TestLockerHistoryKeepsTicksAndManualRunsForARerun(t *testing.T) {
+func TestLockerHistoryKeepsTicksForARerunAlsoOutsideTheSchedule(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		f.lockerOptions = []schedule.LockerOption{schedule.WithLockerHistory(50)}
 		p := f.program("a")
 		_, err := p.NewJob(lockertest.EveryMinute(),
-			gocron.NewTask(func() error { return errors.New("disk full") }), gocron.WithName("job"))
-		f.Must(err)
-		f.UntilMinute(1.5)
-		manual, err := schedule.Trigger(f.Context(), p.Client, "job")
+			gocron.NewTask(func() error { return errors.New("disk full") }), gocron.WithName("job"),
+			gocron.WithStartAt(gocron.WithStartDateTime(f.At(90*time.Second))))
 		f.Must(err)
 		f.UntilMinute(45.5)
-		for _, at := range []time.Time{f.At(time.Minute), manual.At} {
+		for _, at := range []time.Time{f.At(2 * time.Minute), f.At(90 * time.Second)} {
 			_, err := schedule.Rerun(f.Context(), p.Client, "job", at)
 			f.Must(err)
 			time.Sleep(5 * time.Second)

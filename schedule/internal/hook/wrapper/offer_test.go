@@ -9,6 +9,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/internal/operator/operate"
 	"github.com/quorumlock/quorumlock/schedule/internal/testing/lockertest"
 )
 
@@ -113,4 +114,25 @@ func TestASuccessorRerunsAJobOfEverySecondDayWeekOrMonth(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestARerunOfAFormerSchedulesTickFailsQuicklyWithItsCause(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		old := f.program("old").addNightly()
+		f.UntilMinute(7)
+		old.Stop()
+		p := f.program("new")
+		p.add(gocron.CronJob("30 0 * * *", false), 0)
+		f.UntilMinute(10)
+		seen, err := schedule.Why(f.Context(), p.Client, "job", f.At(night))
+		f.Must(err)
+		_, err = schedule.RunAgain(f.Context(), p.Client, seen.Tick)
+		if !errors.Is(err, schedule.ErrNotStarted) || !errors.Is(err, operate.ErrMoved) {
+			f.Errorf("got %v, want ErrNotStarted because of the schedule", err)
+		}
+		if took := time.Since(f.At(10 * time.Minute)); took >= 2*time.Second {
+			f.Errorf("the call took %v, want less than 2s", took)
+		}
+		f.WantRunsAfter(0, night)
+	})
 }

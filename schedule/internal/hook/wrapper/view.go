@@ -130,6 +130,7 @@ func (v view) Obstacles(name string) (o inspect.Obstacles) {
 		return o
 	}
 	o.Stopped = !j.scheduler.isActive() || j.contextErr() != nil
+	o.OnlyOwnTicks = true
 	o.Unstarted = j.claims.Unstarted(j.bound)
 	namesakes := j.scheduler.table.ofName(name)
 	isQueued := func(j *lockedJob) bool { return j.claims.IsQueued(j.bound) }

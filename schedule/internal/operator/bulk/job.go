@@ -58,7 +58,7 @@ func (j *jobRerun) rerun(ctx context.Context, t Tick) {
 	case ctx.Err() != nil:
 		j.report(Result{t, NotStarted, errStopped})
 	case errors.Is(err, operate.ErrUnknownTick):
-		j.report(Result{t, NotStarted, ErrPruned})
+		j.report(Result{t, NotStarted, operate.ErrPruned})
 	case isTaken(err):
 		j.report(Result{t, Taken, errTaken})
 	default:
@@ -98,8 +98,8 @@ func (j *jobRerun) start(ctx context.Context, t Tick) (mayStart bool, err error)
 		if err != nil {
 			return false, err
 		}
-		if HasMoved(j.history, t.At) {
-			return false, ErrMoved
+		if operate.HasMoved(j.history, t.At) {
+			return false, operate.ErrMoved
 		}
 		isRefused := status.Token != t.Token || j.history.Pause.Pause().InForce()
 		isLastTry := time.Since(began) > minTurnWait+3*runTime(j.history)

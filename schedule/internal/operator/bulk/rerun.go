@@ -100,7 +100,7 @@ func keepHeld(ctx context.Context, access backend.Access, byJob map[string][]Tic
 }
 
 // hold asks the nodes not to prune the ticks, which are oldest first. If that fails, a tick may end
-// with ErrPruned.
+// with operate.ErrPruned.
 func hold(ctx context.Context, access backend.Access, byJob map[string][]Tick) {
 	for jobs := range slices.Chunk(slices.Collect(maps.Values(byJob)), maxHolds) {
 		var sent <-chan struct{}

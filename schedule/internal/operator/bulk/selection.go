@@ -1,20 +1,12 @@
 package bulk
 
 import (
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/jobs/jobcommand"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
-)
-
-// The reasons why a selected tick cannot be part of a rerun.
-var (
-	ErrPruned = errors.New("the history no longer goes back that far")
-	ErrMoved  = errors.New("the job's schedule has changed, and no longer shows that time")
 )
 
 // A Tick is a tick of a job, as the operator has seen it.
@@ -128,10 +120,4 @@ func Caution(status ledger.Status) string {
 func IsEligible(t ledger.TickStatus) bool {
 	recorded := t.Token != 0 || t.Status == ledger.StatusLost
 	return recorded && !t.Manual && !t.Waiting && t.DroppedBy == "" && !t.Passed
-}
-
-// HasMoved reports whether ErrMoved applies to a tick. A reminder that was moved would otherwise be
-// sent for its old time and for its new one.
-func HasMoved(h ledger.JobHistory, at time.Time) bool {
-	return len(h.Former) > 0 && !spec.NewStored(h.Schedule, h.Former).Keeps(at)
 }

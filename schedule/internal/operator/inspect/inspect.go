@@ -54,6 +54,8 @@ type Obstacles struct {
 	Stopped bool // its scheduler is not running on this replica, or its context has ended
 	Queued  bool // a tick waits in gocron's queue on this replica
 
+	OnlyOwnTicks bool // it reruns no tick of a former schedule
+
 	// Unstarted is a tick that this replica cannot start, and that is still within a long Grace. It
 	// is usually zero.
 	Unstarted time.Time

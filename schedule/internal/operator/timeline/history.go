@@ -12,7 +12,7 @@ import (
 type History struct {
 	ledger.JobHistory
 	// Recent is Ticks in the order that shows a job's health: without paused, waiting, queued,
-	// dropped and untried ticks, and with each rerun at the time when it started.
+	// dropped and untried ticks, and with a rerun at the time when it started; see recentTicks.
 	Recent []ledger.TickStatus
 
 	erased []ledger.TickStatus // those of Ticks that the nodes have lost; see failuresToKeep
@@ -63,7 +63,10 @@ func recentTicks(ticks []ledger.TickStatus) []ledger.TickStatus {
 		return ticks
 	}
 	position := func(t ledger.TickStatus) time.Time {
-		if t.Rerun {
+		// Suppose that Monday's tick succeeds, Tuesday's fails, and Monday's runs again on Wednesday.
+		// Its second success does not show that Tuesday's fault is gone.
+		succeededTwice := t.RepeatsFinishedRun() && t.EndedWithoutFailure()
+		if t.Rerun && !succeededTwice {
 			return StartOf(t)
 		}
 		return t.At

@@ -8,8 +8,7 @@ import (
 
 // HasEnded reports whether the result of a tick's run is recorded, including its duration.
 func HasEnded(t ledger.TickStatus) bool {
-	endedWithoutOutcome := t.Status == ledger.StatusTaken && !t.Began.IsZero()
-	return t.Status == ledger.StatusDone || t.Status == ledger.StatusFailed || endedWithoutOutcome
+	return t.Status == ledger.StatusFailed || t.EndedWithoutFailure()
 }
 
 // HasNoResult reports whether a replica took a tick without a run lock and has recorded no result.

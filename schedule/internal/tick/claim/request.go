@@ -33,6 +33,9 @@ func NewManualRequest(job string, now time.Time) jobscript.Control {
 		Attempt: 1}
 }
 
+// IsManualTime reports whether NewManualRequest can have chosen a time.
+func IsManualTime(at time.Time) bool { return at.UnixMilli()%2 == 1 }
+
 // RequestTick returns the tick that a request asks to run; see UnscheduledTick.
 func (m Template) RequestTick(req jobscript.Control, recordTTL time.Duration) Tick {
 	return m.UnscheduledTick(time.UnixMilli(req.At), recordTTL)
@@ -92,18 +95,18 @@ func (c *Claimer) ClaimRequest(
 // Origin to count the rerun for the right incident. The result is "" if the history does not show
 // how the tick had ended. The status page matches "" with any incident.
 //
-// The result is also "" if the tick's status no longer allows a rerun. Suppose that an operator
-// reruns the tick of 03:00, which looks lost, and that the success of the original run arrives
+// The result is also "" if a rerun of many ticks finds the tick finished. Suppose that an operator
+// reruns an incident in which 03:00 looks lost, and that the success of the original run arrives
 // before this read. The Origin would be "done", and the rerun would count for no incident.
 func (c *Claimer) readOrigin(ctx context.Context, req jobscript.Control) ledger.Origin {
 	if req.Kind != jobscript.ControlRerun || c.HasCheckpoint {
 		return ""
 	}
 	history, _, _ := c.Access.Store.ReadTicks(ctx, c.Job, ledger.MaxTicks, req.At)
-	for _, t := range history.Ticks {
-		if t.At.UnixMilli() == req.At && t.Token == req.Replaces && t.Status.IsRerunnable() {
-			return t.RerunOrigin()
-		}
+	t, _ := history.TickAt(time.UnixMilli(req.At))
+	runsAgain := t.EndedWithoutFailure() && !req.IsBulkRerun()
+	if t.Token == req.Replaces && (t.Status.IsRerunnable() || runsAgain) {
+		return t.RerunOrigin()
 	}
 	return ""
 }

@@ -32,14 +32,14 @@ func TestRerunTakesThePresentOffsetOnlyForAScheduledTickWithoutARecord(t *testin
 
 // The run has looked lost to the operator, but its result arrives before the claim of the rerun.
 // An origin of "done" would keep the status page from counting the rerun for that incident.
-func TestRerunOfATickThatHasSinceSucceededHasNoOrigin(t *testing.T) {
+func TestBulkRerunOfATickThatHasSinceSucceededHasNoOrigin(t *testing.T) {
 	withFixture(t, func(t *testing.T, f *fixture) {
 		tick := f.a.recordedTick(time.Now())
 		g := f.a.mustWin(t, tick)
 		time.Sleep(time.Second)
 		req := jobscript.Control{Version: time.Now().UnixMicro(), Replaces: g.Fencing, Attempt: 2,
 			ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRerun, At: tick.ID(), Job: "job"},
-			Expires:    time.Now().Add(time.Minute).UnixMilli()}
+			Expires:    time.Now().Add(time.Minute).UnixMilli(), Reason: "bulk-00000000"}
 		g.RecordResult(jobscript.OutcomeOK, tick.At, time.Second, nil)
 		time.Sleep(time.Second)
 		removed := func() bool { return false }
