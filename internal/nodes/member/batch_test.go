@@ -120,20 +120,28 @@ func TestIsMuchFaster(t *testing.T) {
 	}
 }
 
-func TestWorkerYieldsOnlyToCallersOfADistantNode(t *testing.T) {
+func TestWorkerYieldsOnlyIfMoreCallersMayCome(t *testing.T) {
 	t.Parallel()
+	const near, distant = 100 * time.Microsecond, time.Millisecond
 	one, two := map[string]*Request{"a": nil}, map[string]*Request{"a": nil, "b": nil}
 	for name, tc := range map[string]struct {
-		trip  time.Duration
-		byKey map[string]*Request
-		want  bool
+		trip             time.Duration
+		byKey            map[string]*Request
+		lastSize, queued int
+		isNewWorker      bool
+		want             bool
 	}{
-		"distant, two callers": {time.Millisecond, two, true},
-		"distant, one caller":  {time.Millisecond, one, false},
-		"near, two callers":    {100 * time.Microsecond, two, false},
+		"distant, two callers":   {trip: distant, byKey: two, isNewWorker: true, want: true},
+		"distant, a later batch": {trip: distant, byKey: two, lastSize: 1},
+		"distant, one caller":    {trip: distant, byKey: one, isNewWorker: true},
+		"near, two callers":      {trip: near, byKey: two, isNewWorker: true},
+		"after a batch of one":   {trip: near, byKey: one, lastSize: 1},
+		"after a batch of two":   {trip: near, byKey: one, lastSize: 2, want: true},
+		"the next batch is full": {trip: near, byKey: two, lastSize: 2, queued: MaxBatch},
 	} {
-		s := &sender{m: &member{}, rtt: rtt{min: tc.trip}, byKey: tc.byKey}
-		if got := s.expectsMoreCallers(); got != tc.want {
+		s := &sender{m: &member{}, rtt: rtt{min: tc.trip}, byKey: tc.byKey, lastSize: tc.lastSize,
+			queue: make([]*Request, tc.queued)}
+		if got := s.expectsMoreCallers(tc.isNewWorker); got != tc.want {
 			t.Errorf("%s: got %v, want %v", name, got, tc.want)
 		}
 	}

@@ -1,7 +1,6 @@
 package member
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/protocol/script"
@@ -15,14 +14,10 @@ import (
 // No queue builds up for a node that does not answer: each request fails at its deadline, whether
 // it was sent or not. A sender borrows a goroutine from the worker pool only while it sends.
 //
-// The fields from queue on are guarded by member.mu.
+// The fields after runFunc are guarded by member.mu.
 type sender struct {
 	m       *member
 	runFunc func() // the method value of run, allocated once
-
-	gosched      func()       // runtime.Gosched, except in tests
-	yieldsToSkip atomic.Int32 // see yield
-	busyUntil    atomic.Int64 // a timestamp, one rttWindow after a slow yield; see waitsForCPU
 
 	queue    []*Request          // for the next batch
 	byKey    map[string]*Request // the request that later ones about the same key wait for
