@@ -249,6 +249,27 @@ func TestOnlyConnectionsInUseAreRenewed(t *testing.T) {
 	})
 }
 
+// The connections of a burst may be what keeps the server at maxclients.
+func TestUnusedConnectionsAreClosedWithoutSuccessors(t *testing.T) {
+	t.Parallel()
+	withoutNewConnections(t, 10, func(s *pipeServer) {
+		s.idle(2 * maxConnectionAge)
+		s.wantOpen(2)
+		s.burst(10)
+	})
+}
+
+func TestConnectionsInUseStayWithoutSuccessors(t *testing.T) {
+	t.Parallel()
+	withoutNewConnections(t, 10, func(s *pipeServer) {
+		for range 30 {
+			s.burst(10)
+			s.idle(time.Second)
+		}
+		s.wantOpen(10)
+	})
+}
+
 func TestNothingFollowsHalfACommand(t *testing.T) {
 	t.Parallel()
 	near, far := net.Pipe()
