@@ -272,6 +272,9 @@ func (s *service) wantRecovery(first *run, incident time.Time) {
 	if s.once && finished != 1 {
 		s.Errorf("the work has finished %d times, want once", finished)
 	}
+	if s.once && first.err == nil { // the first run has done all of the work
+		return
+	}
 	limit := s.every + recoveryTime
 	inTime := func(r *run) bool { return r.began.After(incident) && r.began.Sub(first.ended) <= limit }
 	if s.every < watchTime && !slices.ContainsFunc(s.runs, inTime) {
