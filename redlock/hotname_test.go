@@ -181,12 +181,29 @@ func TestAnInspectDoesNotOvertakeARelease(t *testing.T) {
 
 func TestAnOverloadedNameStaysInUse(t *testing.T) {
 	t.Parallel()
+	wantNameInUse(t, context.DeadlineExceeded, (*fixture.Fake).WithTimeout)
+}
+
+// The context of an HTTP request has no deadline, and is canceled when its client gives up.
+func TestAnOverloadedNameStaysInUseWhileCallersDisconnect(t *testing.T) {
+	t.Parallel()
+	wantNameInUse(t, context.Canceled, func(f *fixture.Fake, d time.Duration) context.Context {
+		ctx, cancel := context.WithCancel(f.Context())
+		time.AfterFunc(d, cancel)
+		return ctx
+	})
+}
+
+// wantNameInUse overloads a name with calls whose contexts end with the error ended.
+func wantNameInUse(
+	t *testing.T, ended error, endAfter func(*fixture.Fake, time.Duration) context.Context,
+) {
 	onDistantNodes(t, func(f *fixture.Fake, p *fixture.Process) {
 		const calls = 1000
 		var lateWins atomic.Int32
 		requests := make([]func() context.Context, calls/2) // each makes two calls
 		for i := range requests {
-			requests[i] = sync.OnceValue(func() context.Context { return f.WithTimeout(time.Second) })
+			requests[i] = sync.OnceValue(func() context.Context { return endAfter(f, time.Second) })
 		}
 		errs := callEvery(hotTrip/7, calls, func(i int) error {
 			l, err := p.Lock(requests[i/2](), "k")
@@ -203,7 +220,7 @@ func TestAnOverloadedNameStaysInUse(t *testing.T) {
 		}
 		for _, err := range errs {
 			if err != nil {
-				f.WantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+				f.WantErr(err, redlock.ErrHeld, ended)
 			}
 		}
 	})
