@@ -26,6 +26,7 @@ func TestSuitesPrintTheirTables(t *testing.T) {
 		"locks":    {run{rounds: 2, duration: moment, only: idleCPU}, "fsync, 64 callers bare scripts"},
 		"handoff":  {run{rounds: 1, duration: moment, only: "1+1"}, "1+1, 1-20 ms bsm/redislock"},
 		"hot":      {run{duration: moment, only: " 100/s"}, "TryLock, 100/s quorumlock 2 "},
+		"overload": {run{duration: moment, only: "3 replicas, 2s, load 4"}, "2s, load 4 redsync"},
 		"election": {run{rounds: 5, policy: "volatile-lru"}, "20 quorumlock 0 0"},
 		"burst":    {run{rounds: 1, jobs: 3, only: "1 ms"}, "3 jobs, 1 ms Scheduler "},
 		"growth":   {run{jobs: 1, only: "lists"}, "Client.Lists, beside n clients 1"},
