@@ -117,3 +117,26 @@ func TestAConfirmationThatIsSubmittedTwiceStartsOneRun(t *testing.T) {
 		t.Errorf("got %d POSTs and %d runs, want 2 and 1", v.posts.Load(), runs.Load())
 	}
 }
+
+func TestRunAgainRunsOnceAlthoughItsFormIsSentTwice(t *testing.T) {
+	b, v := openTab(t), startService(t)
+	var runs atomic.Int64
+	_, err := v.Add("export", dailyAt(time.Now().Add(3*time.Second)),
+		func(context.Context, schedule.Tick) error { runs.Add(1); return nil })
+	must(t, err)
+	b.open(v.url + "?job=export")
+	b.awaitText("Run again")
+	b.screenshot("again-offer")
+	b.click("Run again")
+	b.awaitText("The work is done a second time")
+	b.screenshot("again-question")
+	b.MustEval(`() => sessionStorage.form = new URLSearchParams(new FormData(document.forms[0]))`)
+	b.click("Run it again")
+	b.awaitText("succeeded on web-1")
+	b.screenshot("again-result")
+	code := b.MustEval(`async () => (await fetch(location.pathname + "?job=export",
+		{method: "POST", body: new URLSearchParams(sessionStorage.form)})).status`).Int()
+	if code != http.StatusConflict || runs.Load() != 2 {
+		t.Errorf("got the status %d and %d runs, want 409 and 2", code, runs.Load())
+	}
+}
