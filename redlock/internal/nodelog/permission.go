@@ -8,8 +8,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
-// A Redis user without HKEYS is not ready, but takes locks. If the log counted that as a lost quorum
-// from 09:00 on, that line would be false, and a real outage at 11:00 would get none.
+// A Redis user without HKEYS is not ready, but takes locks. If the log counted that as a lost
+// quorum from 09:00 on, that line would be false, and a real outage at 11:00 would get none.
 
 // stillVotes reports whether a node's error is only the denial of a command that votes do not need.
 func stillVotes(err error) bool { return script.DeniesOnlyOtherCommands(redisnode.ReplyText(err)) }

@@ -1,6 +1,7 @@
 package wrapper
 
 import (
+	"slices"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -31,6 +32,15 @@ func (p *jobPlan) advanceStart(now time.Time, interval time.Duration) {
 	}
 	p.options = append(gocronx.WithoutStartTime(p.options),
 		gocron.WithStartAt(gocron.WithStartDateTimePast(p.Start)))
+}
+
+// startLeavesTicksOut reports whether the job would have a tick between now and its start time. A
+// start within the first interval only sets the phase.
+func (p *jobPlan) startLeavesTicksOut(now time.Time) bool {
+	if p.unaligned > 0 {
+		return p.Start.After(now.Add(p.unaligned))
+	}
+	return !p.hasOwnCron() && slices.ContainsFunc(p.spec.NextTimes(now, 1), p.Start.After)
 }
 
 // strideBefore returns a time in the day, week or month that is stride of them before that of at.

@@ -229,11 +229,14 @@ func TestOnlyARecurringJobIsWarnedOfItsOwnBounds(t *testing.T) {
 		a, once := f.program("a"), gocron.WithLimitedRuns(1)
 		a.Job("fixed", lockertest.EveryMinute(), time.Second, 0, f.startAt(time.Hour))
 		a.Job("phase", gocron.DurationJob(time.Minute), time.Second, 0, f.startAt(time.Second+7))
+		a.Job("soon", lockertest.EveryHour(), time.Second, 0, f.startAt(time.Minute+7))
 		a.Job("one-time", f.oneTimeAt(time.Hour), time.Second, 0, once)
 		a.Job("local", lockertest.EveryMinute(), time.Second, 0, once,
 			gocron.WithDisabledDistributedJobLocker(true))
 		a.wantNoWarning()
 		a.add(lockertest.EveryMinute(), 0, once)
 		a.wantOnly("WARN", "WithLimitedRuns counts on each replica")
+		a.Job("delayed", lockertest.EveryMinute(), time.Second, 0, f.startAt(time.Hour+7))
+		a.wantWarning(`from time.Now" job=delayed`)
 	})
 }

@@ -52,18 +52,15 @@ func (j *lockedJob) warnOfPlan() {
 
 // warnOfOwnBounds warns of a recurring job whose start or end differs between the replicas.
 func (j *lockedJob) warnOfOwnBounds() {
-	// A start within the first interval only sets the phase, which warnIfUnaligned covers.
-	leavesTicksOut := j.Start.After(j.scheduler.traits.Clock.Now().Add(j.unaligned))
 	switch {
 	case !j.hasTicks(), j.isOneTime():
 	case j.LimitedRuns:
 		j.warn("schedule: gocron.WithLimitedRuns counts on each replica", "three replicas run the job"+
 			" three times as often: for one limit, use gocron.OneTimeJob or gocron.WithStopAt with"+
 			" fixed times")
-	case leavesTicksOut && !isChosen(j.Start):
+	case !isChosen(j.Start) && j.startLeavesTicksOut(j.scheduler.traits.Clock.Now()):
 		j.warn("schedule: the job's start time seems to come from time.Now", "each deploy then misses"+
-			" ticks, or adds a run on each replica: remove gocron.WithStartAt, or pass the same whole"+
-			" second in every process")
+			" ticks: remove gocron.WithStartAt, or pass the same whole second in every process")
 	}
 }
 

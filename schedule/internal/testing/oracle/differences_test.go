@@ -28,7 +28,7 @@ var differences = []difference{
 	{title: "Ticks do not pile up.", expect: expectNoBacklog},
 	{title: "Each replica has its own start.", expect: expectStarts, explains: isLongWait},
 	{title: "Limits count for each replica.", adaptScheduler: multiplyLimit, adaptJob: multiplyRuns,
-		expect: expectOwnCounts},
+		expect: expectOwnCounts, explains: isOwnLimit},
 	{title: "Finished jobs are removed.", expect: expectRemoval, explains: isSpent},
 	{title: "Monitors see skips.", expect: expectSkips},
 	{title: "Lost work is reported.", explains: isFailure},
@@ -195,6 +195,12 @@ func expectSkips(t *trial, j job, e event, want span) span {
 }
 
 // isFailure accepts the line of a failed run. The audit counts those, and judges the reports.
+// isOwnLimit accepts the warning that NewJob gives for a recurring job with a limit of runs.
+func isOwnLimit(_ *trial, j job, n notice) bool {
+	return j.Runs > 0 && !j.isOneTime() && !j.Local &&
+		strings.Contains(n.warning, "WithLimitedRuns counts on each replica")
+}
+
 func isFailure(_ *trial, _ job, n notice) bool { return n.level == slog.LevelError }
 
 // isEndedContext accepts the warning of a job whose context ended exactly three minutes earlier,

@@ -276,7 +276,8 @@ func (a *audit) checkCommand(c command) {
 // checkLog demands one error for each failed run, and no warning about a job without a cause.
 func (a *audit) checkLog() {
 	lines := filter(a.got.notices, func(n notice) bool {
-		return a.trial.job(n.job).Name == a.job.Name && !isDropped(a.trial, a.job, n)
+		return a.trial.job(n.job).Name == a.job.Name && !isDropped(a.trial, a.job, n) &&
+			!isOwnLimit(a.trial, a.job, n)
 	})
 	logged := len(filter(lines, func(n notice) bool { return n.level == slog.LevelError }))
 	failed := filter(a.runs, func(r run) bool { return r.failed })
