@@ -125,6 +125,8 @@ func (t TickStatus) lastRetry() string {
 func (t TickStatus) whyUnknown() string {
 	const noData = "Redis is unavailable or has no data for that time"
 	switch {
+	case t.Restored:
+		return "Redis has restarted, and may have lost the record of a run"
 	case t.Replica != "":
 		return safetext.Text(t.Replica) + " may have run it, but " + noData
 	case t.Nodes > 0:

@@ -118,3 +118,15 @@ func (g *Guard) WasAdmitted() bool {
 	defer g.mu.Unlock()
 	return g.state.WasAdmitted()
 }
+
+// IsUnadmitted reports whether this client is read-only, and has found that no other client has
+// admitted the node's dataset. Any admission record on the node is then that of an earlier dataset.
+func (g *Guard) IsUnadmitted() bool {
+	if !g.settings.ReadOnly {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	id, _ := g.state.Expected()
+	return id == "" && (g.state.IsStopped() || errors.Is(g.state.Status().Refusal, fault.ErrUnused))
+}

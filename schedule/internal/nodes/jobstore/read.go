@@ -2,11 +2,13 @@ package jobstore
 
 import (
 	"context"
+	"errors"
 	"strconv"
 	"strings"
 
 	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
+	"github.com/quorumlock/quorumlock/internal/nodes/guard"
 	"github.com/quorumlock/quorumlock/internal/nodes/member"
 )
 
@@ -88,10 +90,35 @@ func (s *Store) ticks(
 		if j.Since == 0 && order == afterClaims && s.nodes.Guards().Guard(node).WasAdmitted() {
 			j.Since = j.Time // ql:node is gone, but an eviction may have left the caller's claim
 		}
+		s.noteRestart(node, &j)
 		jobs[node] = &j
 		return nil
 	})
 	return jobs, errs, err
+}
+
+// CheckForRestarts prepares the reads of a new client, and blocks like member.Group.Survey. It
+// sends nothing once the client has contacted all nodes.
+//
+// A node learns of its own restart only from a client's admission. Suppose that the tick of 03:00
+// runs, and that Redis then restarts from a snapshot of 02:00. Until a replica connects, the node
+// would claim to have all records since before 03:00, and the tick would read as missed.
+func (s *Store) CheckForRestarts(ctx context.Context) {
+	for node := range s.nodes.Len() {
+		isNew := errors.Is(s.nodes.CachedReport(node).Err, guard.ErrNotContacted)
+		if isNew && s.nodes.Settings().Guard {
+			s.nodes.Survey(ctx)
+			return
+		}
+	}
+}
+
+// noteRestart corrects a node's reply after a restart that CheckForRestarts has found, but could
+// not record. A node without Since was never admitted, as under Config.DisableRestartGuard.
+func (s *Store) noteRestart(node int, j *jobscript.Job) {
+	if j.Since != 0 && s.nodes.Guards().Guard(node).IsUnadmitted() {
+		j.MarkUnadmitted()
+	}
 }
 
 // A damagedRecord is the error for a reply about one job that cannot be parsed.

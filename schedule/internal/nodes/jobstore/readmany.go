@@ -87,6 +87,7 @@ func (g jobGroup) read(ctx context.Context) []HistoryRead {
 			if reply := &replies[node][i]; reply.Err != nil {
 				read.Errs = append(read.Errs, NodeErr{Node: node, Err: reply.Err})
 			} else {
+				g.noteRestart(node, &reply.Job)
 				jobs[node] = &reply.Job
 			}
 		}
