@@ -28,9 +28,17 @@ var scenes = map[string]func(*stage){
 // A sceneJob is a job of the program in a scene.
 type sceneJob struct {
 	name, crontab string
+	every         time.Duration // in place of crontab
 	takes         time.Duration
 	err           error
 	options       []gocron.JobOption
+}
+
+func (j sceneJob) definition() gocron.JobDefinition {
+	if j.every > 0 {
+		return gocron.DurationJob(j.every)
+	}
+	return gocron.CronJob(j.crontab, false)
 }
 
 func (j sceneJob) run(ctx context.Context) error {

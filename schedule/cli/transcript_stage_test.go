@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -32,6 +33,7 @@ type stage struct {
 	nodes      []*fakenode.Node
 	replicas   []*sceneReplica
 	transcript strings.Builder
+	logLevel   slog.Level
 	scrapes    *scrapes // nil unless the alerts are tested
 }
 
@@ -91,14 +93,21 @@ func (s *stage) wire(cfg redlock.Config) (redlock.Config, []*fakenode.Link) {
 	return wiring.On(cfg, fakenode.Connected(nodes), clock.System{}), links
 }
 
-// start starts a replica with the given jobs.
-func (s *stage) start(name string, jobs ...sceneJob) *sceneReplica {
-	p := &sceneReplica{name: name}
-	cfg, links := s.wire(redlock.Config{Identity: name,
-		Logger: slog.New(slog.NewTextHandler(&p.log, &slog.HandlerOptions{ReplaceAttr: stableAttr}))})
+// connect returns the client of a replica.
+func (s *stage) connect(p *sceneReplica) *redlock.Client {
+	options := &slog.HandlerOptions{Level: s.logLevel, ReplaceAttr: stableAttr}
+	cfg, links := s.wire(
+		redlock.Config{Identity: p.name, Logger: slog.New(slog.NewTextHandler(&p.log, options))})
 	p.links = links
 	client, err := redlock.New(cfg)
 	s.must(err)
+	return client
+}
+
+// start starts a replica with the given jobs.
+func (s *stage) start(name string, jobs ...sceneJob) *sceneReplica {
+	p := &sceneReplica{name: name}
+	client := s.connect(p)
 	locker, err := schedule.NewLocker(client)
 	s.must(err)
 	p.handlers = statuspage.ForLocker(locker)
@@ -107,7 +116,7 @@ func (s *stage) start(name string, jobs ...sceneJob) *sceneReplica {
 	listeners := gocron.WithEventListeners(gocron.AfterLockError(
 		func(_ uuid.UUID, _ string, err error) { fmt.Fprintln(&p.lockErrors, err) }))
 	for _, j := range jobs {
-		_, err := scheduler.NewJob(gocron.CronJob(j.crontab, false), gocron.NewTask(j.run),
+		_, err := scheduler.NewJob(j.definition(), gocron.NewTask(j.run),
 			append([]gocron.JobOption{gocron.WithName(j.name), listeners}, j.options...)...)
 		s.must(err)
 	}
@@ -188,6 +197,15 @@ func serve(h http.Handler, target string) *httptest.ResponseRecorder {
 
 // command runs the command, and writes its output.
 func (s *stage) command(args ...string) {
+	got, line := s.call(args...), "quorumlock"
+	for _, arg := range args {
+		line += " " + shellQuote(arg)
+	}
+	s.section(fmt.Sprintf("%s: exit status %d", line, got.status), got.out)
+}
+
+// call runs the command. The field out of its result has both streams.
+func (s *stage) call(args ...string) result {
 	connect := func(cfg redlock.Config) (*redlock.Client, error) {
 		cfg.Addrs = nil
 		cfg, _ = s.wire(cfg)
@@ -198,14 +216,10 @@ func (s *stage) command(args ...string) {
 	for _, n := range s.nodes {
 		addrs = append(addrs, n.Name())
 	}
-	var out strings.Builder
+	var out, errs strings.Builder
 	flags := []string{"-addrs", strings.Join(addrs, ","), "-prefix", ""}
-	status := runWith(s.Context(), connect, append(flags, args...), &out, &out)
-	line := "quorumlock"
-	for _, arg := range args {
-		line += " " + shellQuote(arg)
-	}
-	s.section(fmt.Sprintf("%s: exit status %d", line, status), out.String())
+	status := runWith(s.Context(), connect, append(flags, args...), &out, io.MultiWriter(&out, &errs))
+	return result{status, out.String(), errs.String()}
 }
 
 // section adds a text to the transcript, unless it is empty.

@@ -45,6 +45,7 @@ var unstable = []struct {
 	// The start of a late run, and of a history.
 	{regexp.MustCompile(`(Succeeded at|Ticks before) \d\d:\d\d:\d\d`), "$1 " + varies},
 	{regexp.MustCompile(`(recorded since|in use since) \S+ \S+`), "$1 " + varies},
+	{regexp.MustCompile(`began \S+ \S+ UTC, \w+`), "began " + varies},
 	// The column SEEN.
 	{regexp.MustCompile(`(?m)2000-01-01 \d\d:\d\d UTC$`), varies},
 }

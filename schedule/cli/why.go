@@ -26,6 +26,7 @@ func (t *tool) why(ctx context.Context) error {
 	pause := pauseLineOf(s.history)
 	defer t.showPause(s.job, pause)
 	defer t.showOwed(s.job, s.history)
+	defer t.showWaiting(s.job, s.history, catchUpOutlook(s.history))
 	ticks := s.fitting()
 	for _, tick := range ticks {
 		line := tickLineOf(s.job, tick)
@@ -47,6 +48,7 @@ func (t *tool) why(ctx context.Context) error {
 	case err != nil:
 		return err
 	case len(ticks) > 0:
+		t.out.text("%s", s.describeUnlisted())
 		t.warnIfNoQuorum(ctx, c)
 		return nil
 	case s.isUnknownJob():
@@ -56,11 +58,15 @@ func (t *tool) why(ctx context.Context) error {
 	line.Pause = pause
 	line.promiseLine = promiseLineOf(s.history)
 	t.out.object(line)
+	if first := s.meanings[0]; first.scheduled && first.Status == ledger.StatusMissed {
+		err = fmt.Errorf("%w\n%s", err, unrecordedAdvice)
+	}
 	return fmt.Errorf("%w%s", err, nextLine(t.missingVotes(ctx, c)))
 }
 
 // remedy returns the next step for a tick that did not succeed, with its command, or "". A pause is
-// intended, and a job with WithExactlyOnce tries its ticks again by itself.
+// intended, and a job with WithExactlyOnce tries its ticks again by itself. After a restart
+// that no replica has seen yet, the status may be outdated, and no replica takes a rerun.
 func (t *tool) remedy(job string, h ledger.JobHistory, tick ledger.TickStatus) string {
 	run, isRunning := runInProgress(h)
 	switch {
@@ -68,10 +74,17 @@ func (t *tool) remedy(job string, h ledger.JobHistory, tick ledger.TickStatus) s
 		return fmt.Sprintf("The run of %s is still in progress on %s. If it hangs, cancel it: %s\n"+
 			"If it goes on, restart that replica.",
 			ticktime.UTC(run.At), printable(run.Replica), t.suggestOn("cancel", job))
-	case h.ExactlyOnce, h.HasRunLock, tick.Status == ledger.StatusPaused:
+	case h.ExactlyOnce, h.HasRunLock, h.Restored, tick.Status == ledger.StatusPaused:
 		return ""
-	case tick.Status.IsRerunnable() && bulk.IsEligible(tick) && !operate.HasMoved(h, tick.At):
-		return tick.Remedy() + ": " + t.suggestOn("rerun", job, jsonTime(tick.At))
+	case !tick.Status.IsRerunnable(), !bulk.IsEligible(tick):
+		return ""
+	case operate.HasMoved(h, tick.At):
+		return "The job's schedule no longer has that time. If the work is still needed, start a new" +
+			" run, with the present time: " + t.suggestOn("run", job)
 	}
-	return ""
+	text := tick.Remedy()
+	if _, mayLackReplicas := firstUnrecorded(h, time.Time{}); mayLackReplicas {
+		text += ", once a replica with the job is running"
+	}
+	return text + ": " + t.suggestOn("rerun", job, jsonTime(tick.At))
 }

@@ -21,8 +21,8 @@ const withinHistory = " It counts only the ticks that the history still has."
 
 var jobGauges = []gauge[*job]{
 	{"quorumlock_job_failures", math.Max,
-		"Consecutive ticks that failed, were missed or lost, or were skipped because of a" +
-			" manual run or a rerun. A success or Skip resets it." + withinHistory,
+		"Consecutive ticks that failed, were interrupted, missed or lost, or were skipped because" +
+			" of a manual run or a rerun. A success or Skip resets it." + withinHistory,
 		func(j *job) (float64, bool) { return float64(len(j.Failures())), j.Read }},
 	{"quorumlock_job_skipped", math.Max,
 		"Consecutive ticks skipped because a run was in progress." + withinHistory,

@@ -128,12 +128,14 @@ func isRoot(r *http.Request) bool {
 }
 
 func (p *page) view(r *http.Request) view {
-	return view{p, p.replica.fullSnapshot(r.Context()), parseListState(r.URL.Query())}
+	return view{page: p, snapshot: p.replica.fullSnapshot(r.Context()),
+		listState: parseListState(r.URL.Query())}
 }
 
 func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
 	query := r.URL.Query()
-	v := view{p, p.replica.jobSnapshot(r.Context(), name), parseListState(query)}
+	v := view{page: p, snapshot: p.replica.jobSnapshot(r.Context(), name),
+		listState: parseListState(query)}
 	if p.isReadOnly() {
 		query = nil
 	}
@@ -153,9 +155,10 @@ func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
 	case j == nil:
 		render(w, r, http.StatusNotFound, "notfound.html", v.layout("There is no such job"))
 	case query.Has("do"):
-		p.serveConfirmation(w, r, v, j)
+		p.serveConfirmation(w, r, v.about(j), j)
 	default:
 		config, _ := p.replica.Job(name)
+		v = v.about(j)
 		d := v.detail(j, config, func(action string) bool { return p.allows(r, action, name) })
 		d.Result = v.result(j, query)
 		render(w, r, http.StatusOK, "job.html", d)

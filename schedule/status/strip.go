@@ -44,6 +44,7 @@ func (s *strip) html() template.HTML { return template.HTML(s.b.String()) }
 func (v view) tickStrip(j *job, length int, shown legend) (bars template.HTML, summary string) {
 	ticks := j.Ticks[:min(len(j.Ticks), length)]
 	median, _ := j.medianDuration()
+	v = v.about(j)
 	var s strip
 	const typicalBarSize = 100 // bytes
 	s.b.Grow(length * typicalBarSize)
@@ -67,6 +68,9 @@ func (v view) tickBar(s *strip, t ledger.TickStatus, median time.Duration) {
 	tip := v.formatTime(t.At) + ": " + string(t.Word())
 	if runner(t) != "" {
 		tip += " " + runDetails(t)
+	}
+	if t.WasCutShort() {
+		tip += ", interrupted"
 	}
 	s.bar(tickClass(t), height, tip)
 }

@@ -267,7 +267,8 @@ func TestStatusStrings(t *testing.T) {
 			Began: began, Took: time.Minute},
 		"no result: a took it, and it may still be running": {Status: StatusTaken,
 			Replica: "a"},
-		"lost: began on a, but that replica crashed, stalled or was disconnected": {
+		"lost: began on a, but that replica crashed, stalled or was disconnected," +
+			" so the run counts as interrupted": {
 			Status: StatusLost, Replica: "a", Attempt: 1},
 		"running on a": {Status: StatusRunning, Replica: "a", Attempt: 1},
 	} {

@@ -108,7 +108,8 @@ func (t TickStatus) details() string {
 			return ": Redis restarted or may otherwise have lost its record, so it is unknown" +
 				" whether it ran"
 		}
-		return ": began on " + runAtEnd + ", but that replica crashed, stalled or was disconnected"
+		return ": began on " + runAtEnd + ", but that replica crashed, stalled or was disconnected," +
+			" so the run counts as interrupted"
 	}
 	return ": " + t.whyUnknown()
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/go-co-op/gocron/v2"
 )
@@ -76,10 +77,11 @@ func (o Other) Shares(at time.Time) bool {
 // HasRoundedTick reports whether the schedule has one tick, of which only the second is known.
 func (o Other) HasRoundedTick() bool { return !o.once.IsZero() }
 
-// IsInterval reports whether the description is that of a fixed interval.
-func (o Other) IsInterval() bool {
-	_, ok := o.spec().Schedule.(gocron.DurationJobSchedule)
-	return ok
+// Interval returns the length of the described interval, or 0 for any other schedule. A crontab in
+// UTC such as "0 * * * *" has the description of an interval too.
+func (o Other) Interval() time.Duration {
+	interval, _ := o.spec().Schedule.(gocron.DurationJobSchedule)
+	return interval.Duration
 }
 
 // Times returns the scheduled times in (after, until], oldest first. Of thousands, it returns only
@@ -175,4 +177,22 @@ func describedDays(stride uint, unit string, days, clocks []string) gocron.JobDe
 // splitList is the inverse of joinList.
 func splitList(text string) []string {
 	return strings.Split(strings.Replace(text, " and ", ", ", 1), ", ")
+}
+
+// DescribedZone returns the time zone of the times of day in a description. It returns nil if the
+// description has none, as that of an interval, or if their zone cannot be loaded by its name.
+func DescribedZone(description string) *time.Location {
+	text := boundsPattern.FindStringSubmatch(description)[1]
+	if parts := zonePattern.FindStringSubmatch(text); parts != nil {
+		zone, _ := describedZones.get(parts[2], func(name string) (*time.Location, error) {
+			zone, _ := namedZone(name) // a failure is cached too
+			return zone, nil
+		})
+		return zone
+	}
+	isShortened := len(description) >= MaxStoredLen-utf8.UTFMax // it may have lost its zone
+	if !isShortened && (strings.HasPrefix(text, "crontab ") || daysPattern.MatchString(text)) {
+		return time.UTC
+	}
+	return nil
 }

@@ -2,6 +2,7 @@ package spec
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -59,6 +60,30 @@ func TestEditWithinAZoneSharesTicksWhateverTheZoneIsCalled(t *testing.T) {
 			if at := old.NextTimes(dialectNow, 1)[0]; !present.Other(old.Description()).Shares(at) {
 				t.Errorf("%q does not share %v", old.Description(), at)
 			}
+		}
+	}
+}
+
+func TestOnlyTimesOfDayHaveADescribedZone(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ description, want string }{
+		{"every day at 03:00", "UTC"},
+		{"every week on Monday, Friday and Sunday at 03:00, plus 1m0s", "UTC"},
+		{"crontab 0 3 1 * *", "UTC"},
+		{"every day at 03:00, Europe/Berlin, until 2026-01-02T03:00:00Z", "Europe/Berlin"},
+		{"every hour, Asia/Kathmandu", "Asia/Kathmandu"},
+		{"every hour", ""},
+		{"once, at 2026-01-02T03:00:00Z", ""},
+		{"every day at 03:00, No/Where", ""},
+		{"every day at 03:00, local time (+01:00 in January)", ""},
+		{Shorten("crontab " + strings.Repeat("1,", MaxStoredLen) + "2 3 * * *, Europe/Berlin"), ""},
+	} {
+		got := ""
+		if zone := DescribedZone(c.description); zone != nil {
+			got = zone.String()
+		}
+		if got != c.want {
+			t.Errorf("%q: got the zone %q, want %q", c.description, got, c.want)
 		}
 	}
 }

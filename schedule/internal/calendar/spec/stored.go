@@ -40,7 +40,7 @@ func (s Stored) HasEnded(now time.Time) bool {
 func (s Stored) Keeps(at time.Time) bool {
 	changed := false
 	for _, f := range s.former {
-		if f.Until < at.UnixMilli() || f.Description == s.description {
+		if f.Description == s.description || (f.Until < at.UnixMilli() && !s.isOnlyOf(f, at)) {
 			continue
 		}
 		changed = true
@@ -49,6 +49,13 @@ func (s Stored) Keeps(at time.Time) bool {
 		}
 	}
 	return !changed || s.has(at)
+}
+
+// isOnlyOf reports whether a former schedule has a time, and the present one is known to lack it.
+// Suppose that a rolling deploy stores a new schedule at 02:59. An old replica still runs its own
+// tick of 03:00, although that time is after the change.
+func (s Stored) isOnlyOf(former jobscript.FormerSchedule, at time.Time) bool {
+	return !s.has(at) && !s.Next(at).IsZero() && NewStored(former.Description, nil).has(at)
 }
 
 // has reports whether the description shows a tick. That of a list names its first and last time.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/database/source"
 	"github.com/quorumlock/quorumlock/schedule/internal/operator/inspect"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
@@ -147,6 +148,15 @@ func (v view) Obstacles(name string) (o inspect.Obstacles) {
 		o.Cancel = errNoContext
 	}
 	return o
+}
+
+func (v view) Phase(name string) inspect.Phase {
+	j := v.find(name)
+	if j == nil || j.unaligned == 0 {
+		return inspect.Phase{}
+	}
+	from := spec.LastOnGrid(j.Start, j.unaligned)
+	return inspect.Phase{Delay: j.Start.Sub(from), From: from, Unknown: !j.StartTime}
 }
 
 func (v view) QuorumFailure(name string) claim.QuorumFailure {

@@ -87,7 +87,7 @@ func (j *Job) timesBeforeEdit(
 	last := history[i]
 	// The phase of an interval is not stored. If the tick of 01:00 began at 01:50, that of 02:00 was
 	// not yet due at an edit at 02:20.
-	if other.IsInterval() && last.Attempt <= 1 && last.Began.After(last.At) {
+	if other.Interval() > 0 && last.Attempt <= 1 && last.Began.After(last.At) {
 		edit = edit.Add(-last.Began.Sub(last.At))
 	}
 	return other.Times(clock.Later(after, last.At), edit)
