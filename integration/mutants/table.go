@@ -12,7 +12,8 @@ var All = slices.Concat(voteMutants, quorumMutants, memberMutants, guardMutants,
 	historyMutants, recountMutants, repeatMutants, traceMutants,
 	failoverMutants, unfiredMutants, hotNameMutants,
 	keyHookMutants, serverMutants, accessMutants, datasetMutants, driverMutants,
-	countedMutants, handoverMutants, causeMutants, jumpMutants, forgetMutants)
+	countedMutants, handoverMutants, causeMutants, jumpMutants, forgetMutants,
+	answerMutants)
 
 // shortRun limits the lock simulation to 600 fixed schedules. It stops at the first that fails.
 var shortRun = []string{"QUORUMLOCK_SEEDS=600", "QUORUMLOCK_SEED=1"}
