@@ -41,9 +41,9 @@ var traceMutants = []Mutant{
 	{
 		Name:    "trace: an update dates from its announcement",
 		Rule:    "an Update is silent",
-		File:    "schedule/internal/hook/locker/tracked.go",
-		Old:     ", Defined: j.defined",
-		New:     "",
+		File:    "schedule/internal/tick/recovery/edited.go",
+		Old:     "edit = clock.Earlier(defined, time.UnixMilli(former.Until))",
+		New:     "edit = time.UnixMilli(former.Until)",
 		Package: "./schedule/internal/hook/wrapper",
 		Run:     "^TestAnUpdateOfTheScheduleWarnsOfNothing$",
 	},

@@ -88,12 +88,12 @@ func TestARollingDeployOfAnEditWarnsOfNothing(t *testing.T) {
 	}
 }
 
-// The nodes learn of the update only in the next pass, after further ticks of the old schedule.
+// The nodes learn of the update only in the next pass, after the time of an old tick.
 func TestAnUpdateOfTheScheduleWarnsOfNothing(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		a := f.program("a")
-		job := a.add(lockertest.EverySecond(), 0)
-		f.SleepUntil(20200 * time.Millisecond)
+		job := a.add(lockertest.EveryMinute(), 0)
+		f.SleepUntil(time.Minute - time.Millisecond)
 		_, err := a.Update(job.ID(), lockertest.EveryHour(), emptyTask(), gocron.WithName("job"))
 		f.Must(err)
 		f.UntilMinute(3)
