@@ -37,6 +37,7 @@ type cluster struct {
 
 	interrupted map[string]bool  // the replicas that were killed or frozen
 	hasAttempts func(event) bool // the job has WithAttempts on that replica; nil: none has
+	ranAgain    []schedule.Tick  // the results of RunAgain, whose runs may repeat a tick
 }
 
 // newCluster starts three nodes. The test fails at its end if a tick ran twice.
@@ -94,6 +95,10 @@ func (c *cluster) check(err error) {
 func (c *cluster) record() *ticktest.Record {
 	record := new(ticktest.Record)
 	for _, e := range c.eventsOf("began", "") {
+		isRun := func(t schedule.Tick) bool { return t.Job == e.Tick.Job && t.Token == e.Tick.Token }
+		if slices.ContainsFunc(c.ranAgain, isRun) {
+			continue
+		}
 		run := ticktest.Run{Job: e.Tick.Job, At: e.Tick.At, Token: e.Tick.Token, Began: e.When,
 			Replica: e.Replica, Manual: e.Tick.Manual, Interrupted: c.interrupted[e.Replica]}
 		if isRow(e) {
