@@ -21,6 +21,8 @@ const (
 	opTrigger operation = "Trigger"
 	opRerun   operation = "Rerun"
 	opCancel  operation = "Cancel"
+
+	opRunAgain operation = "RunAgain" // only in TestRunAgain and TestNights
 )
 
 var operations = []operation{opPause, opResume, opTrigger, opRerun, opCancel}
@@ -50,8 +52,9 @@ type action struct {
 	number int
 	op     operation
 	job    string
-	at     time.Time // the argument of Rerun
-	lossy  bool      // the operator's messages get lost and repeated
+	at     time.Time     // the tick of Rerun or RunAgain
+	seen   schedule.Tick // the argument of RunAgain
+	lossy  bool          // the operator's messages get lost and repeated
 
 	called, returned time.Time // returned is zero while the call is in progress
 	tick             schedule.Tick
@@ -63,6 +66,9 @@ type action struct {
 
 func (a *action) identity() string { return fmt.Sprint("operator", a.number) }
 func (a *action) reason() string   { return fmt.Sprint("reason ", a.number) }
+
+// isRerun reports whether the action asks for a run with Tick.Rerun.
+func (a *action) isRerun() bool { return a.op == opRerun || a.op == opRunAgain }
 
 func (a *action) String() string {
 	return fmt.Sprintf("%s %d (%s) from %s to %s: %s, token %d, %v", a.op, a.number,
@@ -166,7 +172,7 @@ func (c *checker) checkActions() {
 				l.checkJobWasUnknown(a)
 			case a.op == opCancel:
 				c.checkCancel(a)
-			case a.outcome == succeeded && (a.op == opTrigger || a.op == opRerun):
+			case a.outcome == succeeded && (a.op == opTrigger || a.isRerun()):
 				c.checkBegun(a)
 			}
 		}

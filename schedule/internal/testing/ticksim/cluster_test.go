@@ -67,6 +67,8 @@ func (sc *scenario) run(counts *counts, trace *seeded.Trace) []string {
 		return cl.runSlow()
 	} else if sc.restarts != nil {
 		return cl.runRestarts()
+	} else if sc.nights > 0 {
+		return cl.runNights()
 	}
 	if sc.sourced {
 		cl.table = newTable(cl)

@@ -135,10 +135,19 @@ var (
 	repeating  = settings{attempts: repeatStarts, catchUp: 1, history: 20}
 )
 
+// withCatchUpMissed returns the settings with that option.
+func (s settings) withCatchUpMissed() settings {
+	s.catchUp, s.catchUpMissed = 1, true
+	return s
+}
+
 // lockerJobs returns the jobs of TestNewScheduler: a crontab, and three intervals. Each has
 // RepeatUnfinished in every second seed.
 func (sc *scenario) lockerJobs() []jobConfig {
 	odd, even := atMostOnce, repeating
+	if sc.runsAgain {
+		odd, even = odd.withCatchUpMissed(), even.withCatchUpMissed()
+	}
 	if sc.seed%2 == 1 {
 		odd, even = even, odd
 	}

@@ -39,6 +39,9 @@ func (p *process) addOnLocker(j jobConfig) {
 	if j.attempts > 1 {
 		opts = append(opts, schedule.RepeatUnfinished(true))
 	}
+	if j.catchUpMissed {
+		opts = append(opts, schedule.CatchUpMissed(catchUpWithin))
+	}
 	task := taskOf(func(ctx context.Context, tick schedule.Tick) error {
 		err := p.runner(j)(ctx, tick)
 		if errors.Is(err, context.Canceled) {

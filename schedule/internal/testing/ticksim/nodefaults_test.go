@@ -164,8 +164,12 @@ func during(all []fault, from, to time.Time) bool {
 // Only outages leave ticks unclaimed, and some leave more ticks than catch-up allows.
 func (sc *scenario) pickOutages() (all []fault) {
 	r := rand.New(rand.NewPCG(sc.seed, uint64(sc.start.Unix())))
+	lastOutage := 75 * time.Minute
+	if sc.runsAgain { // the scenario is shorter than that
+		lastOutage = sc.length / 2
+	}
 	for into := time.Duration(0); into < sc.length && !sc.faultFree; into += 6 * time.Hour {
-		from := sc.start.Add(into + between(r, time.Minute, 75*time.Minute))
+		from := sc.start.Add(into + between(r, time.Minute, lastOutage))
 		all = append(all, fault{from: from, to: from.Add(between(r, 40*time.Second, 5*time.Minute))})
 	}
 	return all

@@ -73,10 +73,12 @@ func (o *operator) controlRuns() {
 		j := o.pickJob()
 		switch job := j.name; o.rand.IntN(7) {
 		case 0, 1:
-			o.request(opTrigger, job, time.Time{})
+			o.request(job, func(o *operator) { o.call(opTrigger, job, time.Time{}) })
 		case 2, 3, 4:
-			if at, ok := o.pickTick(j); ok {
-				o.request(opRerun, job, at)
+			if o.runsAgain {
+				o.runATickAgain(j)
+			} else if at, ok := o.pickTick(j); ok {
+				o.request(job, func(o *operator) { o.call(opRerun, job, at) })
 			}
 		default:
 			if running := o.checker.runningJobs(); len(running) > 0 && o.rand.IntN(4) > 0 {
@@ -118,19 +120,19 @@ func (o *operator) actOnNewJobs() {
 	}
 }
 
-// request calls Trigger or Rerun. Sometimes a second operator makes the same call at about the same
-// time, or the job is canceled right afterwards, or the replica crashes in the run.
-func (o *operator) request(op operation, job string, at time.Time) {
+// request makes a call that asks for a run. Sometimes a second operator makes the same call at about
+// the same time, or the job is canceled right afterwards, or the replica crashes in the run.
+func (o *operator) request(job string, call func(*operator)) {
 	var second sync.WaitGroup
 	defer second.Wait()
 	if o.rand.IntN(4) == 0 {
 		other := &operator{o.cluster, o.scenario.rand(o.rand.Uint64())}
 		second.Go(func() {
 			time.Sleep(between(other.rand, 0, pick(other.rand, 4*o.maxDelay, 3*time.Second)))
-			other.call(op, job, at)
+			call(other)
 		})
 	}
-	o.call(op, job, at)
+	call(o)
 	switch o.rand.IntN(8) {
 	case 0:
 		o.call(opCancel, job, time.Time{})
@@ -176,7 +178,12 @@ func (o *operator) pickTick(j jobConfig) (at time.Time, ok bool) {
 
 // call performs one action, and records it in the checker.
 func (o *operator) call(op operation, job string, at time.Time) *action {
-	a := &action{op: op, job: job, at: at, lossy: !o.isOver() && o.rand.IntN(4) == 0}
+	return o.perform(&action{op: op, job: job, at: at})
+}
+
+// perform is call for an action that has its operation and its arguments.
+func (o *operator) perform(a *action) *action {
+	a.lossy = !o.isOver() && o.rand.IntN(4) == 0
 	timeout := pick(o.rand, time.Minute, time.Minute, time.Minute, 8*time.Second, time.Second)
 	if o.scripted != nil {
 		timeout = time.Minute
@@ -191,7 +198,7 @@ func (o *operator) call(op operation, job string, at time.Time) *action {
 	defer client.Close()
 	var tick schedule.Tick
 	var err error
-	switch op {
+	switch job := a.job; a.op {
 	case opPause:
 		err = schedule.Pause(ctx, client, job, a.reason())
 	case opResume:
@@ -199,7 +206,9 @@ func (o *operator) call(op operation, job string, at time.Time) *action {
 	case opTrigger:
 		tick, err = schedule.Trigger(ctx, client, job)
 	case opRerun:
-		tick, err = schedule.Rerun(ctx, client, job, at)
+		tick, err = schedule.Rerun(ctx, client, job, a.at)
+	case opRunAgain:
+		tick, err = schedule.RunAgain(ctx, client, a.seen)
 	case opCancel:
 		err = schedule.Cancel(ctx, client, job)
 	}

@@ -63,7 +63,7 @@ func (c *checker) onClaim(e fakenode.Executed) {
 	const tick = 13 // the tenth argument, after the four keys
 	at, _ := strconv.ParseInt(e.Args[tick], 10, 64)
 	late := time.Since(time.UnixMilli(at))
-	hasOwnFaults := c.evicts != "" || c.slow.kind != "" || c.restarts != nil
+	hasOwnFaults := c.evicts != "" || c.slow.kind != "" || c.restarts != nil || c.nights > 0
 	if c.faultFree && !hasOwnFaults && late > grace-time.Second {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -112,7 +112,8 @@ func (c *checker) checkReported(j jobConfig, id tickID) {
 	switch {
 	case slices.Contains(h.reports, "miss") && len(h.runs) > 0:
 		c.Errorf("%v was reported as missed, but ran: %v", id, h)
-	case h.reports[0] == "miss" && j.attempts > 1 && !c.isBeyondCatchUp(j, id, h):
+	case h.reports[0] == "miss" && (j.attempts > 1 || j.catchUpMissed) &&
+		!c.isBeyondCatchUp(j, id, h):
 		c.Errorf("%v was reported as missed instead of being caught up: %v", id, h)
 	case dataLost && (len(h.reports) > 1 || h.completed()):
 		c.counts.excuse(wrongReport)
@@ -139,7 +140,7 @@ func (c *checker) isBeyondCatchUp(j jobConfig, id tickID, h *tickLog) bool {
 		}
 	}
 	within := catchUpWithin
-	if c.onLocker {
+	if c.onLocker && !j.catchUpMissed {
 		within = repeatWithin
 	}
 	return later >= j.catchUp || h.reportedAt.Sub(at) > within-time.Second

@@ -55,7 +55,8 @@ func (c *checker) hasBegun(request *tickLog) bool {
 }
 
 // checkRunsWereRequested checks that each manual run and rerun of a job has its own call, and that
-// this call did not tell the operator that no run would start.
+// this call did not tell the operator that no run would start. All calls of RunAgain with the same
+// Tick count as one, so the run that they have seen is replaced at most once.
 func (c *checker) checkRunsWereRequested(job string) {
 	used := make(map[*action]bool)
 	for _, r := range c.runs[job] {
@@ -84,6 +85,9 @@ func (c *checker) checkRunsWereRequested(job string) {
 			continue
 		}
 		used[cause] = true
+		for _, a := range c.actions[job] {
+			used[a] = used[a] || a.repeats(cause)
+		}
 		c.counts.reason("requested: " + string(cause.op) + " ran (" + cause.outcome + ")")
 		c.checkRerunWasNeeded(cause, log)
 	}
@@ -95,7 +99,7 @@ func (a *action) mayCause(r *attempt, committed time.Time) bool {
 	case !a.mayTakeEffect(), committed.Before(a.called), committed.Sub(a.called) > maxRequestAge:
 		return false
 	case r.Rerun:
-		return a.op == opRerun && a.at.Equal(r.At)
+		return a.isRerun() && a.at.Equal(r.At)
 	}
 	return a.op == opTrigger && r.At.After(a.called.Add(-2*maxNodeSkew)) &&
 		r.At.Before(a.returned.Add(2*maxNodeSkew))
@@ -138,7 +142,7 @@ func (c *checker) checkBegun(a *action) {
 	id := idOf(a.tick)
 	h := c.logOf(id)
 	log := h.requestWithToken(a.tick.Token)
-	wrongRerun := a.op == opRerun && !(a.tick.Rerun && a.at.Equal(a.tick.At))
+	wrongRerun := a.isRerun() && !(a.tick.Rerun && a.at.Equal(a.tick.At))
 	wrongTrigger := a.op == opTrigger && !a.tick.Manual
 	if log == nil || !c.hasBegun(log) || wrongRerun || wrongTrigger {
 		c.failAround(id, a.called, "has no commit for %v, which returned %+v", a, a.tick)

@@ -93,12 +93,17 @@ func (s *restartSim) restartAtTick(d time.Duration) {
 	s.restartEmpty(time.Until(s.start) + d + between(s.rand, time.Second, 5*time.Second))
 }
 
+// snapshots returns the present data of each node.
+func (s *restartSim) snapshots() (all []*fakenode.Snapshot) {
+	for _, n := range s.nodes {
+		all = append(all, n.Snapshot())
+	}
+	return all
+}
+
 // takeSnapshots returns a function that restarts all nodes with the data that they have now.
 func (s *restartSim) takeSnapshots() (restore func()) {
-	var snapshots []*fakenode.Snapshot
-	for _, n := range s.nodes {
-		snapshots = append(snapshots, n.Snapshot())
-	}
+	snapshots := s.snapshots()
 	return func() {
 		for i, n := range s.nodes {
 			done := s.checker.startNodeFault(i, restartsWithData)
@@ -111,6 +116,12 @@ func (s *restartSim) takeSnapshots() (restore func()) {
 
 // replace kills a process or shuts it down, and starts its successor.
 func (s *restartSim) replace(p *process) {
+	s.stop(p)
+	p.replica.start()
+}
+
+// stop kills a process or shuts it down.
+func (s *restartSim) stop(p *process) {
 	if s.rand.IntN(2) == 0 {
 		s.counts.crashes.Add(1)
 		p.crash("crashed")
@@ -118,7 +129,6 @@ func (s *restartSim) replace(p *process) {
 		s.counts.redeploys.Add(1)
 		p.redeploy()
 	}
-	p.replica.start()
 }
 
 // duringRuns calls fault at a random time of each of the next n runs of repeatingJob. It returns

@@ -53,6 +53,8 @@ type scenario struct {
 	scripted  config        // the jobs of a scene, which has no random faults; see scene_test.go
 
 	checkpointed bool // all jobs have WithExactlyOnce; see once_test.go
+	runsAgain    bool // with operated: RunAgain replaces Rerun; see again_test.go
+	nights       int  // if not 0, that many nights replace the jobs and faults; see nights_test.go
 }
 
 // Each part of a scenario has its own stream of rand.PCG, so that the parts are independent.
@@ -126,6 +128,8 @@ type settings struct {
 	catchUp  int // how many ticks are caught up, within catchUpWithin
 	history  int
 	atStart  bool // gocron's WithStartImmediately; only in TestNewScheduler
+
+	catchUpMissed bool // CatchUpMissed(catchUpWithin), under Locker.NewScheduler
 }
 
 // newYork is the time zone whose daylight saving changes are simulated.
