@@ -165,6 +165,8 @@ func TestWhichCallsQueueAnew(t *testing.T) {
 			{name: "new", at: 6000, work: 100, onOtherReplica: true}}, overtaken},
 		"a late call gets a lock that no other wants": {
 			[]visit{slow, slight, old(11_000)}, []string{"old"}},
+		"a call queues anew only once": {[]visit{slow, slight, old(14_000), {at: 6000, work: 1000},
+			{name: "new", at: 11_000, work: 100}}, inOrder},
 		"a call becomes late while it asks the nodes": {[]visit{slow, slight,
 			{at: 20, work: 3000, onOtherReplica: true}, old(16_000), newer}, overtaken},
 		"the need grows in steps": {[]visit{slow, slight, old(15_000), newer}, inOrder},

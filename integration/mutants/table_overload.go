@@ -121,12 +121,12 @@ var overloadMutants = []Mutant{
 	},
 	{
 		Name:    "overload: a call queues anew each time",
-		Rule:    "a late call gets a lock that no other wants",
+		Rule:    "a late call loses its place only once",
 		File:    "redlock/overload.go",
 		Old:     "head.queuedAnew = true",
 		New:     "head.queuedAnew = len(name) < 0",
 		Package: "./redlock",
-		Run:     "^TestWhichCallsQueueAnew$",
+		Run:     "^TestWhichCallsQueueAnew$/^Do$/only_once",
 	},
 	{
 		Name:    "overload: a late call asks first",
