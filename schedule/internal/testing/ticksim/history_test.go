@@ -36,14 +36,19 @@ func (cl *cluster) checkHistoriesOnce() {
 	}
 }
 
-// readHistory reads a history with a new client, as the quorumlock command does, and checks it.
-func (cl *cluster) readHistory(j jobConfig) schedule.History {
+// newReader returns a client like that of the quorumlock command. The caller must close it.
+func (cl *cluster) newReader() *redlock.Client {
 	var nodes []redisnode.Node
 	for _, n := range cl.nodes {
 		nodes = append(nodes, n.Link())
 	}
 	cfg := asCommand(redlock.Config{Logger: slog.New(slog.DiscardHandler)})
-	client := newClient(cfg, nodes, clock.System{})
+	return newClient(cfg, nodes, clock.System{})
+}
+
+// readHistory reads a history with a new client, and checks it.
+func (cl *cluster) readHistory(j jobConfig) schedule.History {
+	client := cl.newReader()
 	defer client.Close()
 	readAt := time.Now()
 	read, err := schedule.ReadHistory(context.Background(), client, j.name)

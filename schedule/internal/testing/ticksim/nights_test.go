@@ -1,6 +1,7 @@
 package ticksim
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
@@ -165,12 +166,9 @@ func (s *nightSim) checkRanAgain(a *action) {
 	}
 }
 
-// recordOf returns what the history shows of a tick.
-func (s *nightSim) recordOf(j jobConfig, at time.Time) (_ schedule.TickRecord, ok bool) {
-	ticks := s.readHistory(j).Ticks
-	i := slices.IndexFunc(ticks, func(r schedule.TickRecord) bool { return r.Tick.At.Equal(at) })
-	if i < 0 {
-		return schedule.TickRecord{}, false
-	}
-	return ticks[i], true
+// why returns what the history shows of a tick.
+func (s *nightSim) why(job string, at time.Time) (schedule.TickRecord, error) {
+	client := s.newReader()
+	defer client.Close()
+	return schedule.Why(context.Background(), client, job, at)
 }

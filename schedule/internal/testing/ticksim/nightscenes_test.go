@@ -134,8 +134,8 @@ func (s *nightSim) disturb(before []*fakenode.Snapshot) (lostData bool) {
 // playRunAgain runs a tick again during faults. It repeats the call, unless most nodes have lost
 // the record of the new run: as Rerun documents, the old result can then show again.
 func (s *nightSim) playRunAgain(j jobConfig, at time.Time) {
-	seen, ok := s.recordOf(j, at)
-	if !ok {
+	seen, err := s.why(j.name, at)
+	if err != nil { // restarted nodes can have lost the tick
 		return
 	}
 	var calls sync.WaitGroup
