@@ -194,13 +194,13 @@ func expectSkips(t *trial, j job, e event, want span) span {
 	return want
 }
 
-// isFailure accepts the line of a failed run. The audit counts those, and judges the reports.
 // isOwnLimit accepts the warning that NewJob gives for a recurring job with a limit of runs.
 func isOwnLimit(_ *trial, j job, n notice) bool {
 	return j.Runs > 0 && !j.isOneTime() && !j.Local &&
 		strings.Contains(n.warning, "WithLimitedRuns counts on each replica")
 }
 
+// isFailure accepts the line of a failed run. The audit counts those, and judges the reports.
 func isFailure(_ *trial, _ job, n notice) bool { return n.level == slog.LevelError }
 
 // isEndedContext accepts the warning of a job whose context ended exactly three minutes earlier,
