@@ -180,7 +180,7 @@ func addNightlyExport(scheduler gocron.Scheduler, export func(context.Context, t
 	must(scheduler.NewJob(gocron.CronJob("0 3 * * *", false),
 		gocron.NewTask(func(ctx context.Context) error {
 			tick, _ := schedule.TickFromContext(ctx)
-			return export(ctx, tick.Local()) // not time.Now(): the run can be late
+			return export(ctx, tick.Local()) // the tick's time in its zone; the run can be late
 		}), gocron.WithName("export"), schedule.CatchUpMissed(20*time.Hour)))
 }
 

@@ -174,6 +174,15 @@ var nightMutants = []Mutant{
 		Run:     "^TestASecondSuccessEndsNoLaterFailure$",
 	},
 	{
+		Name:    "a second success counts as the last success",
+		Rule:    "the rerun of a success ends no alert",
+		File:    "schedule/internal/operator/timeline/history.go",
+		Old:     "end = t.At",
+		New:     "end = EndOf(t)",
+		Package: "./schedule/status",
+		Run:     "^TestASecondSuccessEndsNoLaterFailure$",
+	},
+	{
 		Name:    "the rerun of a failed second run ends no failure",
 		Rule:    "the rerun of a failure ends the failures",
 		File:    "internal/jobs/ledger/origin.go",

@@ -17,8 +17,8 @@
 // the nodes and clients inside the bubble, with the bubble's t. Outside a bubble time is real, so
 // use a short TTL. In FIPS 140 mode, test outside a bubble, because crypto/rand panics inside one.
 //
-// Fresh nodes vote immediately. A restarted node is quarantined like a real one, whether or not it
-// kept its data.
+// Fresh nodes vote immediately. A restarted node is quarantined like a real one, even if it has
+// kept its data, unless the client has TrustAOF.
 //
 // The nodes implement only this library's scripts, so they are no general Redis mock. For tests on
 // a real Redis, see [DisableRestartGuard].

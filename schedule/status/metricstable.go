@@ -34,7 +34,8 @@ var jobGauges = []gauge[*job]{
 			return float64(ticks), j.Read
 		}},
 	{"quorumlock_job_last_success_time_seconds", math.Max,
-		"Unix time at which the last successful run ended.",
+		"Unix time at which the last successful run ended. A tick that has succeeded twice counts with" +
+			" its scheduled time.",
 		func(j *job) (float64, bool) { return unix(j.Succeeded) }},
 	{"quorumlock_job_last_failure_time_seconds", math.Max,
 		"Unix time at which the last attempt of the newest consecutive failure started, or at" +

@@ -3,6 +3,7 @@ package status_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"html"
 	"net/http"
 	"regexp"
@@ -82,7 +83,12 @@ func TestASecondSuccessEndsNoLaterFailure(t *testing.T) {
 		act(f, page, againForm(f, page))
 		f.until("00:02:30")
 		get(f, page, "/?job=sync").says("It failed at 00:02", "attempt 2")
-		get(f, metrics, "/").has(sample("failures", "sync", 1))
+		values := valuesBySeries(get(f, metrics, "/").has(sample("failures", "sync", 1)))
+		const series = `quorumlock_job_last_%s_time_seconds{quorumlock_job_name="sync"}`
+		success, failure := values[fmt.Sprintf(series, "success")], values[fmt.Sprintf(series, "failure")]
+		if success == 0 || success >= failure { // the alert rules would then ignore the failure
+			f.Errorf("got the last success at %f, want it before the failure at %f", success, failure)
+		}
 	})
 }
 

@@ -20,7 +20,8 @@ func ExplainRefusal(when gocron.JobDefinition, refusal error, now time.Time) err
 	text, seconds := crontabOf(when)
 	written := parseCrontab(text)
 	normal, ok := s.Schedule.(gocron.CronJobSchedule)
-	if err != nil || !ok {
+	_, inUTC := gocronx.Probe(when, time.UTC, now) // nil if only the scheduler's zone is at fault
+	if err != nil || !ok || inUTC == nil {
 		return written.reject(gocronx.Printable(refusal).Error(), "", refusal)
 	}
 	// A Scheduler reads the crontab, so it has the spelling of another dialect, or a rule for days.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/go-co-op/gocron/v2"
 )
@@ -31,6 +32,16 @@ func TestAMistypedCrontabGetsTheJobsNameAndARemedy(t *testing.T) {
 		}
 		if _, err := a.NewJob(crontab("0 3 * * *"), nil); err != gocron.ErrNewJobTaskNil {
 			f.Errorf("got %v for a nil task, want gocron's error itself", err)
+		}
+	})
+}
+
+func TestACrontabIsNotBlamedForTheSchedulersZone(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		a := f.program("a", gocron.WithLocation(time.FixedZone("CET1", 3600)))
+		_, err := a.NewJob(crontab("0 3 * * *"), emptyTask(), gocron.WithName("export"))
+		if err == nil || !strings.Contains(err.Error(), "CET1") {
+			f.Errorf("got %v, want an error that names the zone", err)
 		}
 	})
 }

@@ -88,7 +88,7 @@ func (a *Action) checkAgain(last ledger.TickStatus, seen uint64) error {
 	case err != nil && !errors.Is(err, ErrFinished):
 		return err
 	case seen == 0 && last.Token != 0 && !last.Rerun:
-		return validate.Errorf("the Tick has no Token: pass the Tick of a result of Why")
+		return validate.Errorf("the Tick has no Token, but the history shows a run: check it with Why")
 	case seen != last.Token:
 		return refuse(last, claim.ErrTickTaken, "it has had another run since: "+describeRun(last))
 	case a.History.IsMostlyPruned(last):
@@ -112,7 +112,7 @@ func describeRun(t ledger.TickStatus) string {
 		run = "a rerun"
 	}
 	return fmt.Sprintf("%s began at %s; %v", run,
-		t.Began.UTC().Truncate(time.Second).Format(claim.TimeLayout), t)
+		t.Began.UTC().Round(time.Second).Format(claim.TimeLayout), t)
 }
 
 // readTick returns the status of a tick. It reads that tick by its time, because the nodes also

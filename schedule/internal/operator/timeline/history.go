@@ -46,7 +46,11 @@ func (h *History) Update(latest ledger.JobHistory, majority bool) {
 	}
 	h.Recent = recentTicks(h.Ticks)
 	for _, t := range h.Ticks {
-		if end := EndOf(t); t.Status == ledger.StatusDone && end.After(h.Succeeded) {
+		end := EndOf(t)
+		if t.RepeatsFinishedRun() { // alerts compare Succeeded with the last failure; see recentTicks
+			end = t.At
+		}
+		if t.Status == ledger.StatusDone && end.After(h.Succeeded) {
 			h.Succeeded = end
 		}
 	}
