@@ -17,7 +17,6 @@ func TestAnEditAfterADowntimeWarnsOfItsTick(t *testing.T) {
 		"both have the tick": {crontab("20 * * * *"), crontab("20 * * * SAT")},
 		"the tick has moved": {crontab("20 * * * *"), crontab("50 * * * *")},
 		"another zone":       {crontab("CRON_TZ=Europe/Berlin 20 1 * * *"), crontab("20 1 * * *")},
-		"an interval":        {gocron.DurationJob(20 * time.Minute), crontab("50 * * * *")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withFleet(t, func(f *fleet) {
@@ -38,6 +37,22 @@ func TestAnEditAfterADowntimeWarnsOfItsTick(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A crontab for midnight in UTC has no phase, unlike an interval of a day.
+func TestAnEditAfterADowntimeWarnsOfMidnight(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		f.UntilMinute(24*60 - 10)
+		a := f.program("a")
+		a.add(crontab("0 0 * * *"), 0)
+		f.UntilMinute(24*60 - 5)
+		a.Stop()
+		f.UntilMinute(24*60 + 5)
+		b := f.program("b")
+		b.add(crontab("0 3 * * *"), 0)
+		f.UntilMinute(24*60 + 10)
+		b.wantOnly("WARN", "first=2000-01-02T00:00:00.000Z last=2000-01-02T00:00:00.000Z")
+	})
 }
 
 func TestAnEditAfterADowntimeLeavesOutPausedTicks(t *testing.T) {
@@ -92,7 +107,7 @@ func TestARollingDeployOfAnEditWarnsOfNothing(t *testing.T) {
 func TestAnUpdateOfTheScheduleWarnsOfNothing(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		a := f.program("a")
-		job := a.add(lockertest.EveryMinute(), 0)
+		job := a.add(crontab("1 * * * *"), 0)
 		f.SleepUntil(time.Minute - time.Millisecond)
 		_, err := a.Update(job.ID(), lockertest.EveryHour(), emptyTask(), gocron.WithName("job"))
 		f.Must(err)
@@ -102,16 +117,26 @@ func TestAnUpdateOfTheScheduleWarnsOfNothing(t *testing.T) {
 }
 
 func TestAnEditBeforeThePhaseOfAnIntervalWarnsOfNothing(t *testing.T) {
-	withFleet(t, func(f *fleet) {
-		a := f.program("a")
-		a.add(gocron.DurationJob(10*time.Minute), 0, f.startAt(8*time.Minute))
-		f.UntilMinute(23)
-		a.Stop()
-		b := f.program("b")
-		b.add(lockertest.EveryHour(), 0)
-		f.UntilMinute(30)
-		b.wantNoWarning()
-	})
+	t.Parallel()
+	for name, c := range map[string]struct{ start, takes, edit time.Duration }{
+		"after a run":          {8 * time.Minute, 0, 23 * time.Minute},
+		"after a skipped tick": {8 * time.Minute, 11 * time.Minute, 25 * time.Minute},
+		"before the first run": {18 * time.Minute, 0, 15 * time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				f.UntilMinute(5)
+				a := f.program("a")
+				a.add(gocron.DurationJob(10*time.Minute), c.takes, f.startAt(c.start))
+				f.SleepUntil(c.edit)
+				a.Stop()
+				b := f.program("b")
+				b.add(lockertest.EveryHour(), 0)
+				f.UntilMinute(45)
+				b.wantNoWarning()
+			})
+		})
+	}
 }
 
 // The old replica has the tick in gocron's queue when the new one starts.
@@ -119,7 +144,7 @@ func TestAnEditWaitsForATickThatCanStillStart(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		a := f.program("a", gocron.WithLimitConcurrentJobs(1, gocron.LimitModeWait))
 		a.Job("slow", crontab("4 * * * *"), time.Second, 80*time.Second)
-		a.add(everyFiveMinutes(), 0)
+		a.add(crontab("5 * * * *"), 0)
 		f.SleepUntil(5*time.Minute + time.Second)
 		b := f.program("b")
 		b.add(lockertest.EveryHour(), 0)

@@ -14,6 +14,9 @@ import (
 // tick of 03:00 would leave no trace. The replicas of that deploy therefore warn of the ticks that
 // the former schedule had between its last record and the edit. They store nothing, because a
 // version without the job may have run meanwhile. A row has its own rules; see removed.go.
+//
+// Nothing stored shows whether a replica was up at those times. Nor do the nodes store the bounds
+// of a job under NewScheduler. The comment of schedule.WithMissed states what follows from that.
 
 // checkEdit warns of those ticks once. scanned holds the ticks that the scan checks by itself. The
 // result, if not zero, is when to call it again.
@@ -67,7 +70,7 @@ func (j *Job) findEdit(r ledger.Snapshot) (_ jobscript.FormerSchedule, edit time
 }
 
 // timesBeforeEdit returns the ticks of a former schedule that follow the job's last record from
-// before the edit, and were due by then.
+// before the edit, and were certainly due by then.
 func (j *Job) timesBeforeEdit(
 	r ledger.Snapshot, former jobscript.FormerSchedule, edit time.Time,
 ) []time.Time {
@@ -81,14 +84,10 @@ func (j *Job) timesBeforeEdit(
 	i := slices.IndexFunc(history, func(t ledger.TickStatus) bool {
 		return t.IsTick() && !t.Manual && !t.At.After(edit)
 	})
-	if i < 0 {
-		return other.Times(after, edit)
+	if i >= 0 {
+		after = clock.Later(after, history[i].At)
 	}
-	last := history[i]
-	// The phase of an interval is not stored. If the tick of 01:00 began at 01:50, that of 02:00 was
-	// not yet due at an edit at 02:20.
-	if other.Interval() > 0 && last.Attempt <= 1 && last.Began.After(last.At) {
-		edit = edit.Add(-last.Began.Sub(last.At))
-	}
-	return other.Times(clock.Later(after, last.At), edit)
+	// The phase of an interval is not stored. The hourly tick of 02:00 may be due only at 02:50, and
+	// is then not missing after an edit at 02:20.
+	return other.Times(after, edit.Add(-other.Interval()))
 }
