@@ -105,7 +105,7 @@ var repeatMutants = []Mutant{
 		Name:    "a process overlaps its task that has lost its lock",
 		Rule:    "a process has one run of a name at a time",
 		File:    "schedule/internal/tick/claim/commit.go",
-		Old:     "c.RunsHere != nil && c.RunsHere(c.Job)",
+		Old:     "c.RunsHere != nil",
 		New:     "false",
 		Package: "./schedule/internal/hook/wrapper",
 		Run:     "^TestATaskOutlivesItsLockAndIsNotOverlapped$",

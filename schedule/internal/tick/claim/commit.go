@@ -58,6 +58,7 @@ func (c *Claimer) startOnTime(
 		return c.yieldToOwnRun(ctx, t, out, ttl)
 	}
 	r := c.start(ctx, t, out, ttl, skipOnOverlap)
+	c.noteBlockingRun(t, r.err)
 	if r.grant != nil && r.grant.Lock != nil {
 		// AbandonSoon delays the release of the claim lock by a few milliseconds. After a short run,
 		// one command can then release both the claim lock and the run lock. The delay holds up no
@@ -221,9 +222,11 @@ func (c *Claimer) acquireRunLock(
 	// A run in progress on this replica counts as an overlap, even if the run lock is free. Suppose
 	// that a run starts here at 03:00, loses its run lock in an outage, and goes on until 03:03.
 	// The tick of 03:02 could get the lock, and this replica would run the job twice at once.
-	if c.RunsHere != nil && c.RunsHere(c.Job) {
-		return nil, true, c.Access.Error("lock", keyspace.RunLock+c.Job,
-			quorum.Failure{Kind: redlock.ErrHeld, Holder: out.Token})
+	if c.RunsHere != nil {
+		if run := c.RunsHere(c.Job); run != nil {
+			return nil, true, c.Access.Error("lock", keyspace.RunLock+c.Job,
+				quorum.Failure{Kind: redlock.ErrHeld, Holder: run.owner})
+		}
 	}
 	if !c.AllowOverlap {
 		lock, err = c.Access.TryLock(ctx, keyspace.RunLock+c.Job)

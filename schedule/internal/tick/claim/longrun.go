@@ -1,38 +1,43 @@
 package claim
 
 import (
-	"context"
+	"errors"
+	"sync"
 	"time"
-
-	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 )
 
-const (
-	// longRunTicks is how many ticks in a row a run must have kept from starting to count as long.
-	longRunTicks = 3
-	// longRunCheckInterval keeps the reads from slowing down a job whose ticks are very frequent.
-	longRunCheckInterval = 10 * time.Second
-)
+// A blockingRun is the latest run that has kept this replica from starting a tick on time.
+//
+// Suppose that a job is due each minute, and that its run of 03:00 hangs. This replica meets the
+// run at 03:01 and at 03:04, while other replicas claim the ticks in between. It need not count
+// those: the same owner token at 03:04 shows that the run has lasted since 03:01.
+type blockingRun struct {
+	mu     sync.Mutex // guards the fields below
+	owner  string     // the run's owner token
+	second time.Time  // the tick after the first one that has met the run
+	last   time.Time  // the latest tick that has met it
+}
 
-// MetLongRun reports whether the skipped tick at the given time ends a series of longRunTicks
-// skipped ticks. Other replicas may have skipped the earlier ones, so it reads the history, and
-// blocks for at most NodeTimeout. The result is false if it has read the history only just now.
+// noteBlockingRun remembers the run that has kept a tick from starting, if err names one.
+func (c *Claimer) noteBlockingRun(t Tick, err error) {
+	if !errors.Is(err, ErrTickOverlap) && !errors.Is(err, ErrTickWaits) {
+		return
+	}
+	b := &c.blocking
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if owner := c.Access.HolderToken(err); owner != b.owner {
+		b.owner = owner
+		b.second = t.Next
+	}
+	b.last = t.At
+}
+
+// MetLongRun reports whether one run is known to have kept the tick at the given time from
+// starting, and to have lasted through two earlier ticks.
 func (c *Claimer) MetLongRun(at time.Time) bool {
-	if last := c.longRunChecked.Load(); last != nil && at.Sub(*last).Abs() < longRunCheckInterval {
-		return false
-	}
-	c.longRunChecked.Store(&at)
-	// The result only chooses an advice, so errors do not matter.
-	history, _, _ := c.Access.Store.ReadTicks(context.Background(), c.Job, minHistory)
-	skipped := 1
-	for _, past := range history.Ticks { // newest first
-		if past.At.UnixMilli() >= at.UnixMilli() {
-			continue
-		}
-		if past.Status != ledger.StatusSkipped {
-			break
-		}
-		skipped++
-	}
-	return skipped >= longRunTicks
+	b := &c.blocking
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return !b.second.IsZero() && at.After(b.second) && !at.After(b.last)
 }

@@ -20,9 +20,9 @@ type Replica struct {
 	// Abort is set only by a Scheduler. It stops finishCommit, which keeps claiming a tick after the
 	// claim's own context was canceled.
 	Abort context.Context
-	// RunsHere is set only under NewScheduler, where a task can outlast its run lock. It reports
-	// whether this replica has a run of the job; see acquireRunLock.
-	RunsHere func(job string) bool
+	// RunsHere is set only under NewScheduler, where a task can outlast its run lock. It returns
+	// the Grant of this replica's run of the job, or nil; see acquireRunLock.
+	RunsHere func(job string) *Grant
 }
 
 // SchedulerOptions are the settings that only the jobs of a Scheduler have. Under NewScheduler they

@@ -25,8 +25,7 @@ type Reporter struct {
 	latest map[string]chan struct{} // by job: closed when its latest call has returned
 }
 
-// NotRun reports why this replica does not run a tick that c has claimed. For a skipped tick, it
-// can block like Claimer.MetLongRun.
+// NotRun reports why this replica does not run a tick that c has claimed.
 func (r *Reporter) NotRun(c *claim.Claimer, tick Tick, err error) {
 	switch {
 	case !tick.Manual && c.Access.AwaitsNewNodes(err):

@@ -22,11 +22,12 @@ type Running struct {
 
 type runEntry struct {
 	began time.Time
+	grant *claim.Grant
 	lock  *redlock.Lock // the run lock, if the run has started in a slot
 }
 
 func (r *Running) add(job string, g *claim.Grant) *runEntry {
-	entry := &runEntry{began: time.Now()}
+	entry := &runEntry{began: time.Now(), grant: g}
 	if g.Slot != nil {
 		entry.lock = g.Lock
 	}
@@ -50,9 +51,16 @@ func (r *Running) remove(job string, entry *runEntry) {
 }
 
 // Has reports whether a run of the job is in progress.
-func (r *Running) Has(job string) bool {
-	_, running := r.Longest(job)
-	return running
+func (r *Running) Has(job string) bool { return r.Oldest(job) != nil }
+
+// Oldest returns the Grant of the job's oldest run in progress, or nil.
+func (r *Running) Oldest(job string) *claim.Grant {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if runs := r.runs[job]; len(runs) > 0 {
+		return runs[0].grant
+	}
+	return nil
 }
 
 // Longest returns how long the oldest run of a job has been in progress, if there is one.
