@@ -3,8 +3,10 @@ package goredis
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -12,11 +14,13 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
 )
 
-// withoutNewConnections runs test for each way in which only new connections can fail.
+// withoutNewConnections runs test for each way in which only new connections can fail, although
+// the server has room.
 func withoutNewConnections(t *testing.T, connections int, test func(s *pipeServer)) {
 	for name, fault := range map[string]func(*pipeServer){
 		"refused":        func(s *pipeServer) { s.dialErr = syscall.ECONNREFUSED },
 		"timed out":      func(s *pipeServer) { s.dialErr = context.DeadlineExceeded },
+		"no DNS":         func(s *pipeServer) { s.dialErr = &net.DNSError{Err: "no such host"} },
 		"first password": func(s *pipeServer) { s.refusal = "NOAUTH Authentication required." },
 		"new password":   func(s *pipeServer) { s.password = "second" },
 	} {
@@ -249,19 +253,46 @@ func TestOnlyConnectionsInUseAreRenewed(t *testing.T) {
 	})
 }
 
+// atAFullServer runs test for each error that a new connection can get at maxclients.
+func atAFullServer(t *testing.T, connections int, test func(s *pipeServer)) {
+	for name, err := range map[string]error{
+		"reply":            refusalIn([]byte("-ERR max number of clients reached\r\n")),
+		"TLS":              handshakeError(io.EOF, new(atomic.Bool)),
+		"proxy":            firstReadError(failedConn{}, io.EOF),
+		"proxy with TLS":   io.EOF,
+		"reset at a write": syscall.ECONNRESET,
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPipeServer(t, connections, func(s *pipeServer) {
+				s.locked(func() { s.dialErr = err })
+				test(s)
+			})
+		})
+	}
+}
+
 // The connections of a burst may be what keeps the server at maxclients.
-func TestUnusedConnectionsAreClosedWithoutSuccessors(t *testing.T) {
+func TestUnusedConnectionsAreClosedAtAFullServer(t *testing.T) {
 	t.Parallel()
-	withoutNewConnections(t, 10, func(s *pipeServer) {
+	atAFullServer(t, 10, func(s *pipeServer) {
 		s.idle(2 * maxConnectionAge)
 		s.wantOpen(2)
 		s.burst(10)
 	})
 }
 
-func TestConnectionsInUseStayWithoutSuccessors(t *testing.T) {
+// Closing them would help no other client, and this one might not get them back.
+func TestUnusedConnectionsStayUnlessTheServerIsFull(t *testing.T) {
 	t.Parallel()
 	withoutNewConnections(t, 10, func(s *pipeServer) {
+		s.idle(2 * maxConnectionAge)
+		s.wantOpen(10)
+	})
+}
+
+func TestConnectionsInUseStayAtAFullServer(t *testing.T) {
+	t.Parallel()
+	atAFullServer(t, 10, func(s *pipeServer) {
 		for range 30 {
 			s.burst(10)
 			s.idle(time.Second)
