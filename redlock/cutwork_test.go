@@ -187,6 +187,8 @@ func TestWhichCallsQueueAnew(t *testing.T) {
 			{name: "new", at: 12_030, work: 100}}, inOrder},
 		"finished turns lower the need": {append(repeated(8, visit{at: 20, work: 10}),
 			slow, slight, old(14_000), newer), inOrder},
+		"quick turns do not end the overload": {[]visit{slow, {at: 5, work: 1}, slight,
+			{at: 20, work: 1}, old(14_000), newer}, overtaken},
 		"a short call heeds no old cut": {[]visit{slow, slight, {at: 20, work: 10_000}, {at: 30},
 			{name: "old", at: 20_000, until: 21_000, work: 100},
 			{name: "new", at: 20_100, work: 100}}, inOrder},
@@ -209,6 +211,26 @@ func TestWhichCallsQueueAnew(t *testing.T) {
 			})
 		}
 	}
+}
+
+// DoAll wins "k" after 10 s, and then waits for "l" until its deadline. With work in place of that
+// wait, it would be a slight turn.
+func TestADoAllWithoutWorkIsNoOverload(t *testing.T) {
+	t.Parallel()
+	inService(t, 2, func(s *service) {
+		if _, err := s.replicas[1].Lock(s.Context(), "l"); err != nil {
+			s.Fatal(err)
+		}
+		var call sync.WaitGroup
+		defer call.Wait()
+		call.Go(func() {
+			time.Sleep(10 * time.Millisecond)
+			s.WantErr(withDoAll(s.WithTimeout(10_490*time.Millisecond), s.replicas[0], workFor(0)),
+				redlock.ErrHeld, context.DeadlineExceeded)
+		})
+		s.wantFinished([]visit{{work: 10_000}, {name: "old", at: 5000, until: 14_000, work: 100},
+			{name: "new", at: 6000, work: 100}}, []string{"old", "new"})
+	})
 }
 
 func (s *service) wantFinished(visits []visit, want []string) {
