@@ -25,7 +25,7 @@ func TestHistoryShowsARetryAndTheWaitingTicksThatDropCloses(t *testing.T) {
 		synctest.Sleep(time.Minute)
 		const retry = "retrying on web-1; retry 1 at 2000-01-01 01:3"
 		s.call("history", "mail").want(s.T, exitOK, retry, "after the error: disk full",
-			"waiting for its catch-up run", "2 missed ticks wait", "quorumlock drop mail")
+			"waiting for its catch-up run", "wait for a catch-up run: 2,", "quorumlock drop mail")
 		s.wantJSON(exitOK, []string{"history", "mail"}, `"waiting":true`, `"error":"disk full"`,
 			`"failed_calls":1,"next_retry":"2000-01-01T01:3`)
 		s.call("why", "mail", "00:20").want(s.T, exitOK, "waiting for its catch-up run")

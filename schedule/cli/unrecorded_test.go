@@ -47,7 +47,7 @@ func TestAllCommandsShowATickForWhichNoReplicaWasUp(t *testing.T) {
 		s.sleepUntil("03:00:10")
 		const tick = `no tick of "pay" is recorded at 2000-01-01 03:00:00 UTC (2000-01-01 04:00:00` +
 			" Europe/Berlin): "
-		const notRun = "its schedule has that time, and no replica has run it"
+		const notRun = "its stored schedule has that time, and no replica has taken it"
 		s.call("why", "pay", "04:00").want(s.T, exitOther, tick+"open: "+notRun+" yet;")
 		s.call("jobs").wantNone(s.T, "nothing is recorded")
 
@@ -56,13 +56,13 @@ func TestAllCommandsShowATickForWhichNoReplicaWasUp(t *testing.T) {
 		s.call("why", "pay", "04:00", "-json").want(s.T, exitOther,
 			`"time":"2000-01-01T03:00:00.000Z","fate":"missed"`)
 		s.call("why", "pay", "03:59").want(s.T, exitOther, "Berlin): either no tick was due then")
-		const line = "pay: nothing is recorded for 2000-01-01 03:00:00 UTC (04:00 CET), a later time of" +
-			" its schedule: no replica has run it"
+		const line = "pay: its stored schedule has 2000-01-01 03:00:00 UTC (04:00 CET), and nothing is" +
+			" recorded for it"
 		s.call("jobs").want(s.T, exitOK, line, unrecordedAdvice)
 		s.call("jobs").wantNone(s.T, `\(UTC\)`)
 		s.call("jobs", "-status", "missed").want(s.T, exitOK, line)
-		s.call("jobs", "-json").want(s.T, exitOK,
-			`"unrecorded":{"job":"pay","time":"2000-01-01T03:00:00.000Z","fate":"missed"`)
+		s.call("jobs", "-json").want(s.T, exitOK, `"unrecorded":"2000-01-01T03:00:00.000Z"`)
+		s.call("jobs", "-json").wantNone(s.T, "missed")
 		s.call("history", "pay").want(s.T, exitOther, line)
 		s.call("rerun-all", "-since", "2h").want(s.T, exitOK, line)
 		s.call("rerun-all", "-since", "30s").wantNone(s.T, "nothing is recorded")
@@ -73,33 +73,35 @@ func TestAllCommandsShowATickForWhichNoReplicaWasUp(t *testing.T) {
 	})
 }
 
-func TestADisabledRowAndAJobThatOwesTicksHaveNoUnrecordedTime(t *testing.T) {
+func TestOnlyAnUnexplainedTimeIsUnrecorded(t *testing.T) {
 	t.Parallel()
-	idle := ledger.JobHistory{Schedule: "every day at 03:00", ScheduleSince: minute(0),
-		ReadAt: minute(240)}
-	disabled, owing := idle, idle
-	disabled.Stopped = true
-	owing.Owed.Ticks = 1
-	for name, h := range map[string]ledger.JobHistory{
-		"idle": idle, "disabled": disabled, "owing": owing,
+	const first, second = "has 2000-01-01 03:00:00 UTC", "has 2000-01-01 05:00:00 UTC"
+	const local = "every day at 03:00, local time (+00:00 in January)"
+	const until = ", until 2000-01-01T01:00:00Z"
+	type job = ledger.JobHistory
+	paused := func(j *job) { j.Pause.Since, j.Pause.Until = 1, minute(200).UnixMilli() }
+	for name, c := range map[string]struct {
+		edit func(*job)
+		seen time.Time
+		want string
+	}{
+		"idle":              {func(*job) {}, minute(180.1), first},
+		"announced since":   {func(*job) {}, minute(181), second},
+		"pause has ended":   {paused, minute(0), second},
+		"disabled":          {func(j *job) { j.Stopped = true }, minute(0), ""},
+		"exactly once":      {func(j *job) { j.ExactlyOnce = true }, minute(0), ""},
+		"no times, silent":  {func(j *job) { j.Schedule = local }, minute(0), "announced the job since"},
+		"no times, healthy": {func(j *job) { j.Schedule = local }, minute(270), ""},
+		"ended":             {func(j *job) { j.Schedule += until }, minute(0), ""},
 	} {
-		if tick, got := firstUnrecorded(h, time.Time{}); got != (name == "idle") {
-			t.Errorf("%s: got %v and %t", name, tick.At, got)
+		j := job{Schedule: "every day at 03:00 and 05:00", ScheduleSince: minute(0),
+			Grace: 30 * time.Second, ReadAt: minute(360)}
+		c.edit(&j)
+		_, got := findUnrecorded("pay", j, c.seen, time.Time{})
+		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
-}
-
-func TestTheAdviceToRerunSaysThatItNeedsAReplica(t *testing.T) {
-	onStage(t, 1, func(s *stage) {
-		job := syncJob
-		job.err = errDiskFull
-		web := s.running("web-1", job)
-		s.sleepUntil("03:01:00")
-		s.call("why", "sync", "03:00").want(s.T, exitOK, "before you rerun it: quorumlock rerun")
-		web.stop()
-		s.sleepUntil("03:11:00")
-		s.call("why", "sync", "03:00").want(s.T, exitOK, "once a replica with the job is running: ")
-	})
 }
 
 func TestWhyNamesAMissingTickBesideOneInAnotherZone(t *testing.T) {
@@ -110,7 +112,7 @@ func TestWhyNamesAMissingTickBesideOneInAnotherZone(t *testing.T) {
 		web.stop()
 		s.sleepUntil("04:30:00")
 		s.call("why", "poll", "03:00").want(s.T, exitOK, "03:00:00 UTC: succeeded",
-			"no tick is recorded at 2000-01-01 04:00:00 UTC (2000-01-01 03:00:00 Etc/GMT+1): its schedule")
+			"no tick is recorded at 2000-01-01 04:00:00 UTC (2000-01-01 03:00:00 Etc/GMT+1): its stored")
 	})
 }
 
@@ -122,7 +124,7 @@ func TestANewScheduleHasNoUnrecordedTimeInThePast(t *testing.T) {
 		s.start("web-2", sceneJob{name: "pay", crontab: "0 4 * * *"})
 		s.sleepUntil("05:05:00")
 		s.call("jobs").wantNone(s.T, "nothing is recorded")
-		s.call("why", "pay", "04:00").wantNone(s.T, "its schedule has that time")
+		s.call("why", "pay", "04:00").wantNone(s.T, "schedule has that time")
 	})
 }
 
@@ -137,6 +139,8 @@ func TestAPunctualRunOfAnIntervalWithAStartTimeIsNeitherLateNorMissing(t *testin
 		web, other := s.running("web-1", halfHourJob(minute(210))), s.start("web-2", syncJob)
 		s.sleepUntil("05:20:00")
 		s.call("jobs").wantNone(s.T, `nothing is recorded|\blate\b`)
+		s.call("why", "poll", "05:00").want(s.T, exitOther, "UTC: open: ")
+		s.call("why", "poll", "05:00").wantNone(s.T, "Either no replica")
 		for _, p := range []*sceneReplica{web, other} {
 			p.page("/?job=poll").want(s.T, exitOK, "04:00 | Succeeded, started at 04:30")
 			p.page("/").want(s.T, exitOK, "Succeeded at 04:30 on web-1, took 0 ms, tick of 04:00")
@@ -147,8 +151,10 @@ func TestAPunctualRunOfAnIntervalWithAStartTimeIsNeitherLateNorMissing(t *testin
 		s.sleepUntil("06:15:00")
 		web.page("/?job=poll").wantNone(s.T, `started [^|]* late\b`)
 		web.stop()
-		s.sleepUntil("07:12:00")
-		s.call("jobs").want(s.T, exitOK, "poll: nothing is recorded for 2000-01-01 07:00:00 UTC")
+		s.sleepUntil("07:59:00") // a deploy may have moved the phase again
+		s.call("jobs").wantNone(s.T, "nothing is recorded")
+		s.sleepUntil("08:01:00")
+		s.call("jobs").want(s.T, exitOK, "poll: its stored schedule has 2000-01-01 07:00:00 UTC")
 	})
 }
 
@@ -170,18 +176,53 @@ func restoreAfterARun(s *stage) {
 func TestNoCommandCallsATickMissedAfterARestore(t *testing.T) {
 	onStage(t, 3, func(s *stage) {
 		restoreAfterARun(s)
-		const line = "(04:00 CET), a later time of its schedule: it is unknown whether it ran"
+		const line = "(04:00 CET), and nothing is recorded for it"
 		for command, want := range map[string]string{
 			"why pay 04:00":       "Berlin): unknown: Redis has restarted",
 			"why pay 04:00 -json": `"fate":"unknown"`,
 			"history pay":         line,
 			"jobs":                line,
-			"jobs -json":          `"fate":"unknown"`,
+			"jobs -json":          `"unrecorded":"2000`,
 			"rerun-all -since 2h": line,
 		} {
 			got := s.call(strings.Fields(command)...)
 			got.want(s.T, got.status, want)
-			got.wantNone(s.T, `"missed"|missed:|no replica (has run|ran)`)
+			got.wantNone(s.T, `"missed"|missed:|no replica (has run|has taken|ran)`)
+		}
+	})
+}
+
+// The snapshot shows a run without a result. An ordinary client then admits the node.
+func TestARunFromASnapshotIsUnknownUntilRedisIsReady(t *testing.T) {
+	onStage(t, 1, func(s *stage) {
+		web := s.running("web-1", reportJob)
+		s.sleepUntil("03:01:00")
+		snapshot := s.nodes[0].Snapshot()
+		s.sleepUntil("03:10:00")
+		web.stop()
+		s.nodes[0].RestartFromSnapshot(snapshot)
+		s.sleepUntil("03:20:00")
+		s.call("why", reportJob.name, "03:00").want(s.T, exitOK, "unknown: Redis has restarted")
+
+		c := s.connect(&sceneReplica{name: "api"})
+		defer c.Close()
+		c.Nodes(s.Context())
+		s.call("why", reportJob.name, "03:00", "-json").want(s.T, exitOK, `"fate":"unknown"`)
+		s.sleepUntil("03:25:00")
+		s.call("why", reportJob.name, "03:00").wantNone(s.T, "Redis has restarted")
+	})
+}
+
+func TestWhyWaitsForASilentNodeInOnlyOneSurvey(t *testing.T) {
+	onStage(t, 3, func(s *stage) {
+		web := s.running("web-1", berlinJob)
+		s.sleepUntil("03:05:00")
+		web.stop()
+		s.nodes[2].Faults().Partition(true)
+		began := time.Now()
+		s.call("-timeout", "1s", "why", "pay", "04:00").want(s.T, exitOK, "succeeded")
+		if took := time.Since(began); took > 3500*time.Millisecond {
+			s.Errorf("got %v, want one timeout of 1s for the survey, and one for each of two reads", took)
 		}
 	})
 }
@@ -205,7 +246,7 @@ func TestAServiceWithoutTheRestartGuardIsNotTakenForRestored(t *testing.T) {
 		s.running("web-1", berlinJob).stop()
 		s.nodes[0].Delete("ql:node") // such a service never writes it
 		s.sleepUntil("03:20:00")
-		s.call("why", "pay", "04:00").want(s.T, exitOther, "no replica has run it")
+		s.call("why", "pay", "04:00").want(s.T, exitOther, "no replica has taken it")
 	})
 }
 

@@ -22,11 +22,12 @@ func (t *tool) why(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
+	t.survey(ctx, c)
 	err = s.read(ctx, c)
 	pause := pauseLineOf(s.history)
 	defer t.showPause(s.job, pause)
 	defer t.showOwed(s.job, s.history)
-	defer t.showWaiting(s.job, s.history, catchUpOutlook(s.history))
+	defer t.showWaiting(s.job, s.history)
 	ticks := s.fitting()
 	for _, tick := range ticks {
 		line := tickLineOf(s.job, tick)
@@ -58,15 +59,15 @@ func (t *tool) why(ctx context.Context) error {
 	line.Pause = pause
 	line.promiseLine = promiseLineOf(s.history)
 	t.out.object(line)
-	if first := s.meanings[0]; first.scheduled && first.Status == ledger.StatusMissed {
+	if s.meanings[0].isUnexplained(s.history) {
 		err = fmt.Errorf("%w\n%s", err, unrecordedAdvice)
 	}
 	return fmt.Errorf("%w%s", err, nextLine(t.missingVotes(ctx, c)))
 }
 
 // remedy returns the next step for a tick that did not succeed, with its command, or "". A pause is
-// intended, and a job with WithExactlyOnce tries its ticks again by itself. After a restart
-// that no replica has seen yet, the status may be outdated, and no replica takes a rerun.
+// intended, and a job with WithExactlyOnce tries its ticks again by itself. Until Redis is
+// ready after a restart, the status may be outdated, and no replica takes a rerun.
 func (t *tool) remedy(job string, h ledger.JobHistory, tick ledger.TickStatus) string {
 	run, isRunning := runInProgress(h)
 	switch {
@@ -82,9 +83,5 @@ func (t *tool) remedy(job string, h ledger.JobHistory, tick ledger.TickStatus) s
 		return "The job's schedule no longer has that time. If the work is still needed, start a new" +
 			" run, with the present time: " + t.suggestOn("run", job)
 	}
-	text := tick.Remedy()
-	if _, mayLackReplicas := firstUnrecorded(h, time.Time{}); mayLackReplicas {
-		text += ", once a replica with the job is running"
-	}
-	return text + ": " + t.suggestOn("rerun", job, jsonTime(tick.At))
+	return tick.Remedy() + ": " + t.suggestOn("rerun", job, jsonTime(tick.At))
 }

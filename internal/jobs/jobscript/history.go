@@ -100,14 +100,7 @@ type Job struct {
 	Pruned     []PrunedSpan
 	SpansSince SpansSince
 
-	Unadmitted bool // see MarkUnadmitted
-}
-
-// MarkUnadmitted notes that no client has admitted the node since its restart. The node's own value
-// of Since is then older than that restart, which may have lost records.
-func (j *Job) MarkUnadmitted() {
-	j.Unadmitted = true
-	j.Since = j.Time
+	Restored bool // the node is not ready after a restart, which may have lost records
 }
 
 // jobHeadTexts is how many strings ticks.lua returns for every job. Groups of three follow them.

@@ -56,7 +56,8 @@ func TestANodeThatNoClientHasAdmittedProvesNoMiss(t *testing.T) {
 	t.Parallel()
 	const restarted = "unknown: Redis has restarted"
 	restored, tick := intact, committed("08:00", "ql1:web-1/a")
-	restored.stored.MarkUnadmitted()
+	restored.stored.Restored = true
+	restored.stored.Since = restored.stored.Time
 	missed := tick.inState(jobscript.StateMiss)
 	for _, c := range []struct {
 		nodes []node
@@ -65,6 +66,8 @@ func TestANodeThatNoClientHasAdmittedProvesNoMiss(t *testing.T) {
 		{[]node{restored}, restarted},
 		{[]node{restored, restored, intact}, restarted},
 		{thrice(restored.with(missed)), restarted},
+		{thrice(restored.with(tick)), restarted}, // the snapshot was taken during the run
+		{thrice(restored.with(tick.inState(jobscript.StatePause))), restarted},
 		{thrice(restored.with(tick.ended(jobscript.OutcomeOK))), "succeeded"},
 		{[]node{restored, intact, intact}, "missed"},
 		{[]node{restored.with(missed), intact.with(missed), intact.with(missed)}, "missed"},

@@ -119,6 +119,14 @@ func (g *Guard) WasAdmitted() bool {
 	return g.state.WasAdmitted()
 }
 
+// IsInQuarantine reports whether this client is read-only, and has found that the node does not
+// vote yet at a time by the node's clock.
+func (g *Guard) IsInQuarantine(now time.Duration) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.settings.ReadOnly && now < g.state.Status().VotesFrom
+}
+
 // IsUnadmitted reports whether this client is read-only, and has found that no other client has
 // admitted the node's dataset. Any admission record on the node is then that of an earlier dataset.
 func (g *Guard) IsUnadmitted() bool {

@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/calendar/ticktime"
 )
 
 // The parts of a description; see Spec.Description.
@@ -101,16 +103,11 @@ func (o Other) Times(after, until time.Time) []time.Time {
 
 // rebuild is the inverse of Describe for recurring schedules.
 func (s Spec) rebuild(text string, bounds Bounds) Spec {
-	var err error
-	zone := time.UTC
-	if rest, ok := strings.CutSuffix(text, ", "+describeZone(s.Location)); ok {
-		text = rest
-		zone = s.Location // a fixed zone can have any name
-	} else if parts := zonePattern.FindStringSubmatch(text); parts != nil {
-		text = parts[1]
-		zone, err = namedZone(parts[2])
+	rest, zone, isExact := cutZone(text)
+	if own, ok := strings.CutSuffix(text, ", "+describeZone(s.Location)); ok {
+		rest, zone, isExact = own, s.Location, true // a fixed zone can have any name
 	}
-	if when := describedJob(text, zone != time.UTC); when != nil && err == nil {
+	if when := describedJob(rest, zone != time.UTC); when != nil && isExact {
 		if other, err := New(when, zone, time.Unix(0, 0), bounds); err == nil {
 			return other
 		}
@@ -179,20 +176,43 @@ func splitList(text string) []string {
 	return strings.Split(strings.Replace(text, " and ", ", ", 1), ", ")
 }
 
+// cutZone splits a description without bounds into its calendar and its zone. The zone is UTC if
+// the text names none, and nil if it cannot be loaded. Of a machine's own zone, the text has only
+// the offset in January, which is not exact: London and UTC have the same.
+func cutZone(text string) (rest string, zone *time.Location, isExact bool) {
+	parts := zonePattern.FindStringSubmatch(text)
+	if parts == nil {
+		return text, time.UTC, true
+	}
+	if at, err := time.Parse("local time (-07:00 in January)", parts[2]); err == nil {
+		_, offset := at.Zone()
+		return parts[1], time.FixedZone(at.Format("-07:00"), offset), false
+	}
+	zone, err := namedZone(parts[2])
+	return parts[1], zone, err == nil
+}
+
 // DescribedZone returns the time zone of the times of day in a description. It returns nil if the
 // description has none, as that of an interval, or if their zone cannot be loaded by its name.
 func DescribedZone(description string) *time.Location {
 	text := boundsPattern.FindStringSubmatch(description)[1]
-	if parts := zonePattern.FindStringSubmatch(text); parts != nil {
-		zone, _ := describedZones.get(parts[2], func(name string) (*time.Location, error) {
-			zone, _ := namedZone(name) // a failure is cached too
-			return zone, nil
-		})
+	rest, zone, isExact := cutZone(text)
+	isWhole := len(description) < MaxStoredLen-utf8.UTFMax // a shortened one may have lost its zone
+	hasTimesOfDay := strings.HasPrefix(text, "crontab ") || daysPattern.MatchString(text)
+	if isExact && (rest != text || (isWhole && hasTimesOfDay)) {
 		return zone
 	}
-	isShortened := len(description) >= MaxStoredLen-utf8.UTFMax // it may have lost its zone
-	if !isShortened && (strings.HasPrefix(text, "crontab ") || daysPattern.MatchString(text)) {
-		return time.UTC
-	}
 	return nil
+}
+
+// StoredZones returns the zones in which an operator may give the time of a stored job's tick. The
+// nodes store no zones for a job of NewScheduler, or in the stored formats 2 and 3. The zone is
+// then only in the description.
+func StoredZones(description, zones string) []*time.Location {
+	all := ticktime.DecodeZones(zones)
+	_, zone, _ := cutZone(boundsPattern.FindStringSubmatch(description)[1])
+	if len(all) == 0 && zone != nil {
+		return []*time.Location{zone}
+	}
+	return all
 }

@@ -87,3 +87,35 @@ func TestOnlyTimesOfDayHaveADescribedZone(t *testing.T) {
 		}
 	}
 }
+
+func TestAJobWithoutStoredZonesHasTheZoneOfItsDescription(t *testing.T) {
+	t.Parallel()
+	for description, want := range map[string]string{
+		"every day at 03:00, 04:00 and 05:00, until 2030-01-01T00:00:00Z": "UTC",
+		"every week on Monday, Friday and Sunday at 03:00, Asia/Tokyo":    "Asia/Tokyo",
+		"every day at 03:00, local time (+05:30 in January)":              "+05:30",
+	} {
+		if got := StoredZones(description, ""); len(got) != 1 || got[0].String() != want {
+			t.Errorf("%q: got the zones %v, want %s", description, got, want)
+		}
+	}
+}
+
+func TestACertainScheduleGuessesNoTime(t *testing.T) {
+	t.Parallel()
+	const local = "every day at 03:00, local time (+00:00 in January)"
+	after := time.Date(2000, 4, 2, 0, 0, 0, 0, time.UTC) // New York's clocks skip 02:30 on that day
+	for _, c := range []struct{ description, zones, want string }{
+		{"every day at 02:30, America/New_York", "", "2000-04-03 06:30:00"},
+		{local, "Local,UTC,0,UTC,0", "2000-04-02 03:00:00"},
+		{"crontab 0 3 2 * *, local time (+09:00 in January)", "Local,JST,32400,JST,32400",
+			"2000-05-01 18:00:00"},
+		{local, "Local,GMT,0,BST,3600", "0001-01-01 00:00:00"},
+		{local, "", "0001-01-01 00:00:00"},
+	} {
+		got := NextCertain(c.description, c.zones, after).Format(time.DateTime)
+		if got != c.want {
+			t.Errorf("%q in %q: got %s, want %s", c.description, c.zones, got, c.want)
+		}
+	}
+}

@@ -5,7 +5,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/go-co-op/gocron/v2"
+
 	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
+	"github.com/quorumlock/quorumlock/schedule/internal/calendar/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/calendar/ticktime"
 )
 
 // A Stored is a schedule as a client without the job knows it: from its description on the nodes.
@@ -20,8 +24,29 @@ func NewStored(description string, former []jobscript.FormerSchedule) Stored {
 	return Stored{Empty(time.UTC).Other(description), description, former}
 }
 
-// Next returns the first scheduled time later than after. It returns zero if the schedule has
-// ended, is a list of times, or has a shortened description.
+// NextCertain returns the first time later than after that follows from a stored description and
+// its zones alone, or zero. Without the DST policy, a time of day that the clocks skip has no tick.
+//
+// A zone without a name counts only if it is stored with one offset all year; see Spec.Zones.
+func NextCertain(description, zones string, after time.Time) time.Time {
+	s := Empty(time.UTC)
+	s.Bounds.DSTPolicy = gocron.DaylightSavingsTimeSkip
+	last := zones[strings.LastIndex(zones, ";")+1:]
+	if seasons := ticktime.DecodeZones(last); len(seasons) == 2 { // it cannot be loaded
+		name, _, _ := strings.Cut(last, ",")
+		_, january := time.Time{}.In(seasons[0]).Zone()
+		if _, july := (time.Time{}).In(seasons[1]).Zone(); january == july {
+			s.Location = time.FixedZone(name, january)
+		}
+	}
+	if next := (Stored{Other: s.Other(description)}).Next(after); next.Before(gocronx.Never) {
+		return next.UTC()
+	}
+	return time.Time{}
+}
+
+// Next returns the first scheduled time later than after. It returns zero or gocronx.Never if the
+// schedule has ended, is a list of times, or has a shortened description.
 func (s Stored) Next(after time.Time) time.Time {
 	if next := s.spec().NextTimes(after, 1); len(next) > 0 && s.spec().Includes(next[0]) {
 		return next[0]

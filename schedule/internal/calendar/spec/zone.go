@@ -22,7 +22,7 @@ type zoneCache struct {
 	zones map[string]*time.Location
 }
 
-var namedZones, storedZones, describedZones, jobZones zoneCache
+var namedZones, storedZones, jobZones zoneCache
 
 func (c *zoneCache) get(
 	key string, load func(string) (*time.Location, error),

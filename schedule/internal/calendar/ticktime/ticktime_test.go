@@ -108,10 +108,6 @@ func TestStoredZones(t *testing.T) {
 	}{
 		{DecodeZones("Local,CET,3600,CEST,7200;Asia/Tokyo,JST,32400,JST,32400"), "CET CEST Asia/Tokyo"},
 		{DecodeZones(";x,y;,\x1b,60,,z"), "+00:01"},
-		{DescribedZones(""), ""},
-		{DescribedZones("every day at 03:00, 04:00 and 05:00, until 2030-01-01T00:00:00Z"), ""},
-		{DescribedZones("every week on Monday, Friday and Sunday at 03:00, Asia/Tokyo"), "Asia/Tokyo"},
-		{DescribedZones("every day at 03:00, local time (+05:30 in January)"), "+05:30"},
 	} {
 		var names []string
 		for _, zone := range c.zones {

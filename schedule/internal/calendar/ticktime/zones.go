@@ -72,23 +72,6 @@ func DecodeZones(stored string) (zones []*time.Location) {
 	return zones
 }
 
-// DescribedZones returns the zone of a job for which the nodes store no zones: a job of
-// NewScheduler, or a Scheduler's job in the stored formats 2 and 3. The zone is then only in the
-// description of the schedule, whose wording never changes: "every day at 03:00, Europe/Berlin,
-// until ...".
-func DescribedZones(description string) []*time.Location {
-	for _, part := range strings.Split(description, ", ")[1:] {
-		if at, err := time.Parse("local time (-07:00 in January)", part); err == nil {
-			_, offset := at.Zone()
-			return []*time.Location{fixedZone("", offset)}
-		}
-		if zone := loadZone(part); zone != nil {
-			return []*time.Location{zone}
-		}
-	}
-	return nil
-}
-
 // loadZone returns the zone with a name, or nil. It never returns this machine's zone, which says
 // nothing about that of a replica.
 func loadZone(name string) *time.Location {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/gocronx"
-	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/database/source"
 	"github.com/quorumlock/quorumlock/schedule/internal/operator/inspect"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
@@ -132,6 +131,7 @@ func (v view) Obstacles(name string) (o inspect.Obstacles) {
 	}
 	o.Stopped = !j.scheduler.isActive() || j.contextErr() != nil
 	o.OnlyOwnTicks = true
+	o.Unaligned = j.unaligned != 0
 	o.Unstarted = j.claims.Unstarted(j.bound)
 	namesakes := j.scheduler.table.ofName(name)
 	isQueued := func(j *lockedJob) bool { return j.claims.IsQueued(j.bound) }
@@ -148,15 +148,6 @@ func (v view) Obstacles(name string) (o inspect.Obstacles) {
 		o.Cancel = errNoContext
 	}
 	return o
-}
-
-func (v view) Phase(name string) inspect.Phase {
-	j := v.find(name)
-	if j == nil || j.unaligned == 0 {
-		return inspect.Phase{}
-	}
-	from := spec.LastOnGrid(j.Start, j.unaligned)
-	return inspect.Phase{Delay: j.Start.Sub(from), From: from, Unknown: !j.StartTime}
 }
 
 func (v view) QuorumFailure(name string) claim.QuorumFailure {

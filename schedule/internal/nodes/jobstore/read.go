@@ -113,11 +113,16 @@ func (s *Store) CheckForRestarts(ctx context.Context) {
 	}
 }
 
-// noteRestart corrects a node's reply after a restart that CheckForRestarts has found, but could
-// not record. A node without Since was never admitted, as under Config.DisableRestartGuard.
+// noteRestart marks the reply of a node that is not ready after a restart. It does so only for a
+// read-only client, so no replica's decision depends on it. A node without Since was never
+// admitted, as under Config.DisableRestartGuard.
 func (s *Store) noteRestart(node int, j *jobscript.Job) {
-	if j.Since != 0 && s.nodes.Guards().Guard(node).IsUnadmitted() {
-		j.MarkUnadmitted()
+	g := s.nodes.Guards().Guard(node)
+	if j.Since != 0 && g.IsUnadmitted() {
+		j.Since = j.Time // the stored value is older than the restart
+		j.Restored = true
+	} else if j.ScheduleSince != 0 && j.ScheduleSince < j.Since.Milliseconds() {
+		j.Restored = g.IsInQuarantine(j.Time) // it has loaded the job from its disk
 	}
 }
 

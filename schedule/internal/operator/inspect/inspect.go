@@ -34,7 +34,6 @@ type View interface {
 	Job(name string) (Job, bool)
 	IsOneTime(name string) bool
 	Obstacles(name string) Obstacles
-	Phase(name string) Phase
 	QuorumFailure(name string) claim.QuorumFailure
 	Timeout(name string) time.Duration            // of WithTimeout; 0 if there is none
 	LongestRun(name string) (time.Duration, bool) // of the runs in progress on this replica
@@ -57,26 +56,16 @@ type Obstacles struct {
 
 	OnlyOwnTicks bool // it reruns no tick of a former schedule
 
+	// Unaligned means that its ticks need not start at their scheduled times. If a job runs every
+	// hour from a start time of 00:30, its tick of 03:00 is due at 03:30.
+	Unaligned bool
+
 	// Unstarted is a tick that this replica cannot start, and that is still within a long Grace. It
 	// is usually zero.
 	Unstarted time.Time
 
 	// Each of these says why the action cannot work and what to do, or is nil.
 	Trigger, Rerun, Cancel error
-}
-
-// A Phase says how long after its scheduled time a tick is due. It is zero, unless a job of
-// Locker.NewScheduler has an interval that is not aligned. If such a job runs every hour from a
-// start time of 00:30, its tick of 03:00 is due at 03:30.
-type Phase struct {
-	Delay   time.Duration
-	From    time.Time // an earlier tick had another start time, as one that is computed at each boot
-	Unknown bool      // without a start time, each replica has its own phase
-}
-
-// DueTime returns when the tick with a scheduled time is due, if that is known.
-func (p Phase) DueTime(at time.Time) (due time.Time, known bool) {
-	return at.Add(p.Delay), !p.Unknown && !at.Before(p.From)
 }
 
 // A Job is the configuration of a job on this replica.

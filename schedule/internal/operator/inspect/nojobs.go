@@ -18,7 +18,6 @@ func (NoJobs) MayOverlap(string) bool                   { return false }
 func (NoJobs) Job(string) (Job, bool)                   { return Job{}, false }
 func (NoJobs) IsOneTime(string) bool                    { return false }
 func (NoJobs) Obstacles(string) Obstacles               { return Obstacles{} }
-func (NoJobs) Phase(string) Phase                       { return Phase{} }
 func (NoJobs) QuorumFailure(string) claim.QuorumFailure { return claim.QuorumFailure{} }
 func (NoJobs) Timeout(string) time.Duration             { return 0 }
 func (NoJobs) LongestRun(string) (time.Duration, bool)  { return 0, false }
