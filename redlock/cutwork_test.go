@@ -188,7 +188,7 @@ func TestWhichCallsQueueAnew(t *testing.T) {
 		"finished turns lower the need": {append(repeated(8, visit{at: 20, work: 10}),
 			slow, slight, old(14_000), newer), inOrder},
 		"quick turns do not end the overload": {[]visit{slow, {at: 5, work: 1}, slight,
-			{at: 20, work: 1}, old(14_000), newer}, overtaken},
+			{at: 20, work: 1}, {at: 30}, old(12_000), newer}, overtaken},
 		"a short call heeds no old cut": {[]visit{slow, slight, {at: 20, work: 10_000}, {at: 30},
 			{name: "old", at: 20_000, until: 21_000, work: 100},
 			{name: "new", at: 20_100, work: 100}}, inOrder},
