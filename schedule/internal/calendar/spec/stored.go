@@ -39,16 +39,14 @@ func NextCertain(description, zones string, after time.Time) time.Time {
 			s.Location = time.FixedZone(name, january)
 		}
 	}
-	if next := (Stored{Other: s.Other(description)}).Next(after); next.Before(gocronx.Never) {
-		return next.UTC()
-	}
-	return time.Time{}
+	return Stored{Other: s.Other(description)}.Next(after).UTC()
 }
 
-// Next returns the first scheduled time later than after. It returns zero or gocronx.Never if the
-// schedule has ended, is a list of times, or has a shortened description.
+// Next returns the first scheduled time later than after. It returns zero if the schedule has
+// ended, is a list of times, or has a shortened description.
 func (s Stored) Next(after time.Time) time.Time {
-	if next := s.spec().NextTimes(after, 1); len(next) > 0 && s.spec().Includes(next[0]) {
+	next := s.spec().NextTimes(after, 1)
+	if len(next) > 0 && next[0].Before(gocronx.Never) && s.spec().Includes(next[0]) {
 		return next[0]
 	}
 	return time.Time{}
