@@ -9,10 +9,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/testing/fixture"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
 
 // A service has replicas that work under one lock.
@@ -283,3 +286,37 @@ func TestALateCallEndsLikeAnyOther(t *testing.T) {
 }
 
 func repeated(n int, v visit) []visit { return slices.Repeat([]visit{v}, n) }
+
+// A call comes every 35 ms, and needs 40 ms for its eight names alone. So the oldest call runs out
+// of time before its work is called.
+func TestDoAllFinishesWorkAlthoughItsLaterNamesTakeTime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Start(t, 1)
+		nodes.Node(0).Delay(5 * time.Millisecond)
+		client, err := nodes.Client(redlock.Config{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		names := redlock.Slots("k", 8)
+		var finished atomic.Int32
+		var calls sync.WaitGroup
+		for range 300 {
+			time.Sleep(35 * time.Millisecond)
+			calls.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+				defer cancel()
+				_ = client.DoAll(ctx, names, func(ctx context.Context, _ []*redlock.Lock) error {
+					if clock.Sleep(ctx, 100*time.Millisecond) {
+						finished.Add(1)
+					}
+					return nil
+				})
+			})
+		}
+		calls.Wait()
+		if got := finished.Load(); got < 60 {
+			t.Errorf("%d calls have finished, want at least 60 of the 85 that fit", got)
+		}
+	})
+}

@@ -130,9 +130,9 @@ func (w *cutWork) noteLateCall(since time.Time) {
 }
 
 // noteTurn passes the turn of l, whose work under ctx has just returned, to the calls that wait.
-// A lock without work is no turn. Suppose that "b" is held for an hour, and calls of DoAll hold "a"
-// until their deadlines while they wait for it. More time would not help them, and the other calls
-// for "a" would queue anew and fail.
+// A lock that was held only to wait for another holder is no turn. Suppose that "b" is held for an
+// hour, and calls of DoAll hold "a" until their deadlines while they wait for it. More time would
+// not help them, and the other calls for "a" would queue anew and fail.
 func (qs *waitQueues) noteTurn(ctx context.Context, l *Lock) {
 	deadline, ok := ctx.Deadline()
 	if !ok || l.place.queue == "" {
