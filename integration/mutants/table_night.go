@@ -3,7 +3,7 @@ package mutants
 // nightMutants change CatchUpMissed and RunAgain.
 var nightMutants = []Mutant{
 	{
-		Name:    "CatchUpMissed keeps the hour of RepeatUnfinished",
+		Name:    "night: CatchUpMissed keeps the hour of RepeatUnfinished",
 		Rule:    "a missed tick is caught up for as long as the job asks",
 		File:    "schedule/internal/hook/locker/job.go",
 		Old:     "cmp.Or(p.CatchUp, repeatWithin)",
@@ -12,7 +12,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestAMissedTickIsCaughtUpOnceAndLogsOneLine$",
 	},
 	{
-		Name:    "CatchUpMissed runs all missed ticks",
+		Name:    "night: CatchUpMissed runs all missed ticks",
 		Rule:    "only the newest missed tick is caught up",
 		File:    "schedule/internal/hook/locker/job.go",
 		Old:     "recovery.CatchUp{Last: 1,",
@@ -21,7 +21,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestOnlyTheNewestMissedTickIsCaughtUpAndOnlyWithinItsTime$",
 	},
 	{
-		Name:    "CatchUpMissed trusts restarted nodes",
+		Name:    "night: CatchUpMissed trusts restarted nodes",
 		Rule:    "CatchUpMissed starts no tick that may have started",
 		File:    "schedule/internal/hook/locker/job.go",
 		Old:     "AfterRestart: p.Repeats",
@@ -30,7 +30,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestCatchUpMissedDoesNotTrustRestartedNodes$",
 	},
 	{
-		Name:    "CatchUpMissed runs a tick whose data is lost",
+		Name:    "night: CatchUpMissed runs a tick whose data is lost",
 		Rule:    "CatchUpMissed starts no tick that may have started",
 		File:    "schedule/internal/hook/locker/job.go",
 		Old:     "AfterLoss: p.Repeats",
@@ -39,7 +39,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestATickInARestartOfRedisIsReportedWithoutAdviceToRepeatIt$",
 	},
 	{
-		Name:    "CatchUpMissed repeats an interrupted run",
+		Name:    "night: CatchUpMissed repeats an interrupted run",
 		Rule:    "CatchUpMissed starts no tick that may have started",
 		File:    "schedule/internal/hook/locker/job.go",
 		Old:     "if p.Repeats {",
@@ -48,7 +48,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestCatchUpMissedDoesNotRepeatAnInterruptedRun$",
 	},
 	{
-		Name:    "a gocron job is advised to catch up after restarts",
+		Name:    "night: a gocron job is advised to catch up after restarts",
 		Rule:    "a job that is not idempotent gets no advice that repeats work",
 		File:    "schedule/internal/tick/recovery/resolve.go",
 		Old:     "distrustsRestarts && j.belongsToScheduler()",
@@ -57,7 +57,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestATickInARestartOfRedisIsReportedWithoutAdviceToRepeatIt$",
 	},
 	{
-		Name:    "an unnamed job may have CatchUpMissed",
+		Name:    "night: an unnamed job may have CatchUpMissed",
 		Rule:    "a renamed function repeats no tick",
 		File:    "schedule/internal/hook/wrapper/catchup.go",
 		Old:     "if !p.Named {",
@@ -66,7 +66,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestCatchUpMissedIsRefusedWhereItCannotWork$",
 	},
 	{
-		Name:    "a job with a stop time may have CatchUpMissed",
+		Name:    "night: a job with a stop time may have CatchUpMissed",
 		Rule:    "no tick after a stop time is caught up",
 		File:    "schedule/internal/hook/wrapper/catchup.go",
 		Old:     "!p.Stop.IsZero()",
@@ -75,7 +75,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestCatchUpMissedIsRefusedWhereItCannotWork$",
 	},
 	{
-		Name:    "a catch-up may end within a long Grace",
+		Name:    "night: a catch-up may end within a long Grace",
 		Rule:    "CatchUpMissed costs no tick that waits in gocron",
 		File:    "schedule/internal/hook/wrapper/catchup.go",
 		Old:     "p.catchUp < longGrace",
@@ -84,7 +84,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestCatchUpMissedCostsNoTickThatWaits$",
 	},
 	{
-		Name:    "Rerun repeats a success",
+		Name:    "night: Rerun repeats a success",
 		Rule:    "only RunAgain repeats finished work",
 		File:    "schedule/internal/operator/operate/rerun.go",
 		Old:     "return refuse(last, ErrFinished, describeRun(last))",
@@ -93,7 +93,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestRerunOfDoneTickIsRefused$",
 	},
 	{
-		Name:    "RunAgain replaces any run",
+		Name:    "night: RunAgain replaces any run",
 		Rule:    "RunAgain is safe to repeat",
 		File:    "schedule/internal/operator/operate/rerun.go",
 		Old:     "case seen != last.Token:",
@@ -102,7 +102,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestRunAgainReplacesOnlyTheRunThatItsCallerHasSeen$",
 	},
 	{
-		Name:    "a Tick without a Token looks served",
+		Name:    "night: a Tick without a Token looks served",
 		Rule:    "ErrTickTaken does not hide a wrong argument",
 		File:    "schedule/internal/operator/operate/rerun.go",
 		Old:     "case seen == 0 && last.Token != 0 && !last.Rerun:",
@@ -111,7 +111,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestRunAgainNeedsATickOfTheHistoryAndItsToken$",
 	},
 	{
-		Name:    "a tick in progress can be rerun",
+		Name:    "night: a tick in progress can be rerun",
 		Rule:    "RunAgain doubles no live run",
 		File:    "schedule/internal/operator/operate/rerun.go",
 		Old:     "case !last.Status.IsRerunnable() && !last.IsUntried():",
@@ -120,7 +120,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestRunAgainRefusesARunThatMayBeInProgress$",
 	},
 	{
-		Name:    "a manual run can be rerun",
+		Name:    "night: a manual run can be rerun",
 		Rule:    "no rerun turns a manual run into a scheduled tick",
 		File:    "schedule/internal/operator/operate/rerun.go",
 		Old:     "case last.Manual:",
@@ -129,7 +129,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestNoCallRerunsAManualRun$",
 	},
 	{
-		Name:    "a run without a result counts as ended",
+		Name:    "night: a run without a result counts as ended",
 		Rule:    "RunAgain doubles no live run",
 		File:    "internal/jobs/ledger/status.go",
 		Old:     "t.Status == StatusTaken && !t.Began.IsZero()",
@@ -138,7 +138,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestRunAgainRefusesARunThatMayBeInProgress$",
 	},
 	{
-		Name:    "a committed tick runs again without its option",
+		Name:    "night: a committed tick runs again without its option",
 		Rule:    "a tick commits exactly once",
 		File:    "internal/jobs/ledger/history.go",
 		Old:     " && !t.hasCheckpoint && !h.ExactlyOnce",
@@ -147,7 +147,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestACommittedTickDoesNotRunAgainEvenIfTheJobHasLostItsOption$",
 	},
 	{
-		Name:    "RunAgain asks for a pruned tick",
+		Name:    "night: RunAgain asks for a pruned tick",
 		Rule:    "a request that cannot be served fails at once",
 		File:    "schedule/internal/operator/operate/rerun.go",
 		Old:     "case a.History.IsMostlyPruned(last):",
@@ -156,7 +156,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestRunAgainRefusesATickThatMostNodesHavePruned$",
 	},
 	{
-		Name:    "a rerun of a former schedule's tick waits in full",
+		Name:    "night: a rerun of a former schedule's tick waits in full",
 		Rule:    "a request that cannot be served fails at once",
 		File:    "schedule/internal/operator/operate/request.go",
 		Old:     "ctx, req, movedRequestTTL)",
@@ -165,7 +165,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestARerunOfAFormerSchedulesTickFailsQuicklyWithItsCause$",
 	},
 	{
-		Name:    "a second success ends later failures",
+		Name:    "night: a second success ends later failures",
 		Rule:    "the rerun of a success ends no later failure",
 		File:    "schedule/internal/operator/timeline/history.go",
 		Old:     "t.Rerun && !succeededTwice",
@@ -174,7 +174,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestASecondSuccessEndsNoLaterFailure$",
 	},
 	{
-		Name:    "a second success counts as the last success",
+		Name:    "night: a second success counts as the last success",
 		Rule:    "the rerun of a success ends no alert",
 		File:    "schedule/internal/operator/timeline/history.go",
 		Old:     "end = t.At",
@@ -183,7 +183,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestASecondSuccessEndsNoLaterFailure$",
 	},
 	{
-		Name:    "the rerun of a failed second run ends no failure",
+		Name:    "night: the rerun of a failed second run ends no failure",
 		Rule:    "the rerun of a failure ends the failures",
 		File:    "internal/jobs/ledger/origin.go",
 		Old:     "strings.TrimSuffix(string(t.Origin), againMark)",
@@ -192,7 +192,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestAFailedSecondRunCountsUntilItsRerunSucceeds$",
 	},
 	{
-		Name:    "Run again needs only the permission to rerun",
+		Name:    "night: Run again needs only the permission to rerun",
 		Rule:    "a visitor who may not run a job repeats no finished work",
 		File:    "schedule/status/internal/command/command.go",
 		Old:     "[]string{Rerun, Run}",
@@ -201,7 +201,7 @@ var nightMutants = []Mutant{
 		Run:     "^TestRunAgainNeedsBothPermissionsAndNamesTheMissingOne$",
 	},
 	{
-		Name:    "a rerun hides a row's former schedule",
+		Name:    "night: a rerun hides a row's former schedule",
 		Rule:    "a tick that was never due is not caught up",
 		File:    "schedule/internal/tick/recovery/row.go",
 		Old:     "t.Attempt > 1 && !claim.IsManualTime(t.At)",
