@@ -49,14 +49,14 @@ func needsNoRecords(h ledger.JobHistory) bool {
 // that is too old to start, with a line about it. If the times cannot be computed, the line says
 // that the job is no longer announced. Both results are zero if there is nothing to say.
 //
-// seen is when a replica last announced the job, or zero if that was not read. That replica records
-// the earlier ticks that were due.
+// seen is when a replica last announced the job, or zero if that was not read. It excuses no earlier
+// time, because that replica may have crashed before its first scan.
 func findUnrecorded(job string, h ledger.JobHistory, seen, from time.Time) (time.Time, string) {
 	if needsNoRecords(h) {
 		return time.Time{}, ""
 	}
 	delay := maxDelay(h)
-	after := clock.Later(from.Add(-time.Millisecond), seen.Add(-delay))
+	after := from.Add(-time.Millisecond)
 	if len(h.Ticks) > 0 {
 		after = clock.Later(after, h.Ticks[0].At)
 	}
@@ -70,7 +70,8 @@ func findUnrecorded(job string, h ledger.JobHistory, seen, from time.Time) (time
 		return at, fmt.Sprintf("%s: its stored schedule has %s, and nothing is recorded for it",
 			printable(job), formatTick(h, at))
 	case at.IsZero() && isSilent && !spec.NewStored(h.Schedule, nil).HasEnded(h.ReadAt):
-		return time.Time{}, fmt.Sprintf("%s: no replica has announced the job since %s",
+		return time.Time{}, fmt.Sprintf("%s: no replica has announced the job since %s; that is normal"+
+			" between the runs of a job with a list of times or limited runs",
 			printable(job), ticktime.UTC(seen.Truncate(time.Second)))
 	}
 	return time.Time{}, ""

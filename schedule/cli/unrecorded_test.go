@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"regexp"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -86,7 +88,7 @@ func TestOnlyAnUnexplainedTimeIsUnrecorded(t *testing.T) {
 		want string
 	}{
 		"idle":              {func(*job) {}, minute(180.1), first},
-		"announced since":   {func(*job) {}, minute(181), second},
+		"announced since":   {func(*job) {}, minute(181), first},
 		"pause has ended":   {paused, minute(0), second},
 		"disabled":          {func(j *job) { j.Stopped = true }, minute(0), ""},
 		"exactly once":      {func(j *job) { j.ExactlyOnce = true }, minute(0), ""},
@@ -139,7 +141,7 @@ func TestAPunctualRunOfAnIntervalWithAStartTimeIsNeitherLateNorMissing(t *testin
 		web, other := s.running("web-1", halfHourJob(minute(210))), s.start("web-2", syncJob)
 		s.sleepUntil("05:20:00")
 		s.call("jobs").wantNone(s.T, `nothing is recorded|\blate\b`)
-		s.call("why", "poll", "05:00").want(s.T, exitOther, "UTC: open: ")
+		s.call("why", "poll", "05:00").want(s.T, exitOther, "unless a start time makes it due later")
 		s.call("why", "poll", "05:00").wantNone(s.T, "Either no replica")
 		for _, p := range []*sceneReplica{web, other} {
 			p.page("/?job=poll").want(s.T, exitOK, "04:00 | Succeeded, started at 04:30")
@@ -155,6 +157,64 @@ func TestAPunctualRunOfAnIntervalWithAStartTimeIsNeitherLateNorMissing(t *testin
 		s.call("jobs").wantNone(s.T, "nothing is recorded")
 		s.sleepUntil("08:01:00")
 		s.call("jobs").want(s.T, exitOK, "poll: its stored schedule has 2000-01-01 07:00:00 UTC")
+	})
+}
+
+func TestAMissedTickOfAnHourlyCrontabIsOpenOnlyWithinGrace(t *testing.T) {
+	onStage(t, 1, func(s *stage) {
+		s.running("web-1", sceneJob{name: "pay", crontab: "0 * * * *"}).stop()
+		s.sleepUntil("03:50:00")
+		s.call("why", "pay", "03:00").want(s.T, exitOther, "it is missed, unless")
+		s.call("why", "pay", "03:00", "-json").wantNone(s.T, `"open"`)
+	})
+}
+
+func TestAScheduleThatHidesItsTimesIsNotSaidToLackATick(t *testing.T) {
+	t.Parallel()
+	const zone = ", local time (+00:00 in January)"
+	h := ledger.JobHistory{Schedule: "every day at 03:00 and 15:00" + zone,
+		Former: []jobscript.FormerSchedule{
+			{Until: minute(200).UnixMilli(), Description: "every day at 03:00" + zone}}}
+	failed := ledger.TickStatus{At: minute(180), Status: ledger.StatusFailed, Token: 1}
+	if got := new(tool).remedy("pay", h, failed); !strings.Contains(got, " rerun pay ") {
+		t.Errorf("got %q, want the command that reruns the tick", got)
+	}
+}
+
+func TestATickThatIsLostInASnapshotIsUnknownAfterItsRestore(t *testing.T) {
+	onStage(t, 1, func(s *stage) {
+		job := sceneJob{name: "pay", crontab: "0 3 * * *", takes: 2 * time.Minute}
+		crashed := s.running("web-1", job)
+		s.sleepUntil("03:01:00")
+		crashed.kill()
+		web := s.start("web-2", job)
+		s.sleepUntil("03:05:00")
+		beforeRerun := s.nodes[0].Snapshot()
+		s.call("rerun", "pay", "03:00").want(s.T, exitOK)
+		s.sleepUntil("03:10:00")
+		web.stop()
+		s.nodes[0].RestartFromSnapshot(beforeRerun)
+		s.call("why", "pay", "03:00", "-json").wantNone(s.T, `"fate":"lost"`)
+	})
+}
+
+func TestAHungRunUnderWithConcurrencyGetsTheAdviceToCancel(t *testing.T) {
+	onStage(t, 1, func(s *stage) {
+		web, end := &sceneReplica{name: "web-1"}, make(chan struct{})
+		client := s.connect(web)
+		defer client.Close()
+		scheduler, err := schedule.New(client, schedule.WithConcurrency(4))
+		s.must(err)
+		defer scheduler.Shutdown(s.Context())
+		defer close(end)
+		_, err = scheduler.Add("sync", gocron.CronJob("* * * * *", false),
+			func(context.Context, schedule.Tick) error { <-end; return nil })
+		s.must(err)
+		scheduler.Start()
+		s.sleepUntil("03:15:00")
+		if log := web.log.String(); !strings.Contains(log, "quorumlock cancel") {
+			s.Errorf("got the log\n%s\nwant the advice to cancel the run", log)
+		}
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
+	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/ticktime"
 	"github.com/quorumlock/quorumlock/schedule/internal/operator/bulk"
 	"github.com/quorumlock/quorumlock/schedule/internal/operator/operate"
@@ -79,7 +80,7 @@ func (t *tool) remedy(job string, h ledger.JobHistory, tick ledger.TickStatus) s
 		return ""
 	case !tick.Status.IsRerunnable(), !bulk.IsEligible(tick):
 		return ""
-	case operate.HasMoved(h, tick.At):
+	case operate.HasMoved(h, tick.At) && spec.NewStored(h.Schedule, nil).ShowsItsTimes():
 		return "The job's schedule no longer has that time. If the work is still needed, start a new" +
 			" run, with the present time: " + t.suggestOn("run", job)
 	}

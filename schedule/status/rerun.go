@@ -32,7 +32,7 @@ func (v view) rerunObstacle(j *job, t ledger.TickStatus) error {
 	case t.Manual:
 		return operate.ErrManual
 	case j.obstacles.OnlyOwnTicks && operate.HasMoved(j.JobHistory, t.At) &&
-		!spec.NewStored(j.Schedule, nil).Next(t.At).IsZero(): // a shortened one shows no time at all
+		spec.NewStored(j.Schedule, nil).ShowsItsTimes():
 		return operate.ErrMoved
 	case j.IsMostlyPruned(t):
 		return operate.ErrPruned

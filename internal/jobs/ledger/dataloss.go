@@ -89,7 +89,7 @@ func (m *merger) isRestored() bool {
 func (m *merger) mayBeOutdated(at int64) bool {
 	return m.isRestored() && m.count(func(n nodeHistory) bool {
 		outcome := n.ticks[at].Result.Outcome
-		return outcome != "" && outcome != jobscript.OutcomeTry
+		return outcome != "" && outcome != jobscript.OutcomeTry && outcome != jobscript.OutcomeLost
 	}) == 0
 }
 

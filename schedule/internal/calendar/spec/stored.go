@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/go-co-op/gocron/v2"
 
@@ -50,6 +51,12 @@ func (s Stored) Next(after time.Time) time.Time {
 		return next[0]
 	}
 	return time.Time{}
+}
+
+// ShowsItsTimes reports whether the description is whole, and names a zone that can be loaded.
+func (s Stored) ShowsItsTimes() bool {
+	_, _, isExact := cutZone(boundsPattern.FindStringSubmatch(s.description)[1])
+	return isExact && len(s.description) < MaxStoredLen-utf8.UTFMax
 }
 
 // HasEnded reports whether the schedule is known to have no tick after the given time.

@@ -55,7 +55,9 @@ func (c *Claimer) startOnTime(
 	}
 	if t.OwnRun != nil {
 		defer out.Abandon()
-		return c.yieldToOwnRun(ctx, t, out, ttl)
+		r := c.yieldToOwnRun(ctx, t, out, ttl)
+		c.noteBlockingRun(t, r.err)
+		return r
 	}
 	r := c.start(ctx, t, out, ttl, skipOnOverlap)
 	c.noteBlockingRun(t, r.err)

@@ -26,7 +26,11 @@ func (c *Claimer) noteBlockingRun(t Tick, err error) {
 	b := &c.blocking
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if owner := c.Access.HolderToken(err); owner != b.owner {
+	owner := c.Access.HolderToken(err)
+	if t.OwnRun != nil {
+		owner = t.OwnRun.String() // err has the token of this claim
+	}
+	if owner != b.owner {
 		b.owner = owner
 		b.second = t.Next
 	}
