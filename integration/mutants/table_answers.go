@@ -120,6 +120,15 @@ var answerMutants = []Mutant{
 		Run:     "^TestEachActionInAPauseNamesTheTickThatWaitsForCatchUp$",
 	},
 	{
+		Name:    "answers: an announcement explains nothing",
+		Rule:    "a time before the last announcement is not unrecorded",
+		File:    "schedule/cli/unrecorded.go",
+		Old:     "seen.Add(-delay)",
+		New:     "time.Time{}",
+		Package: "./schedule/cli",
+		Run:     "^TestOnlyAnUnexplainedTimeIsUnrecorded$",
+	},
+	{
 		Name:    "answers: a paused time is unrecorded",
 		Rule:    "a time that a pause covers is not unrecorded",
 		File:    "schedule/cli/unrecorded.go",

@@ -49,14 +49,15 @@ func needsNoRecords(h ledger.JobHistory) bool {
 // that is too old to start, with a line about it. If the times cannot be computed, the line says
 // that the job is no longer announced. Both results are zero if there is nothing to say.
 //
-// seen is when a replica last announced the job, or zero if that was not read. It excuses no earlier
-// time, because that replica may have crashed before its first scan.
+// seen is when a replica last announced the job, or zero if that was not read. That replica records
+// the earlier ticks that were due, unless it crashes before its first scan. Without this rule, a row
+// that is enabled again would seem to lack the ticks of its time off.
 func findUnrecorded(job string, h ledger.JobHistory, seen, from time.Time) (time.Time, string) {
 	if needsNoRecords(h) {
 		return time.Time{}, ""
 	}
 	delay := maxDelay(h)
-	after := from.Add(-time.Millisecond)
+	after := clock.Later(from.Add(-time.Millisecond), seen.Add(-delay))
 	if len(h.Ticks) > 0 {
 		after = clock.Later(after, h.Ticks[0].At)
 	}

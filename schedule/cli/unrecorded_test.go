@@ -88,7 +88,7 @@ func TestOnlyAnUnexplainedTimeIsUnrecorded(t *testing.T) {
 		want string
 	}{
 		"idle":              {func(*job) {}, minute(180.1), first},
-		"announced since":   {func(*job) {}, minute(181), first},
+		"announced since":   {func(*job) {}, minute(181), second},
 		"pause has ended":   {paused, minute(0), second},
 		"disabled":          {func(j *job) { j.Stopped = true }, minute(0), ""},
 		"exactly once":      {func(j *job) { j.ExactlyOnce = true }, minute(0), ""},
@@ -172,12 +172,16 @@ func TestAMissedTickOfAnHourlyCrontabIsOpenOnlyWithinGrace(t *testing.T) {
 func TestAScheduleThatHidesItsTimesIsNotSaidToLackATick(t *testing.T) {
 	t.Parallel()
 	const zone = ", local time (+00:00 in January)"
-	h := ledger.JobHistory{Schedule: "every day at 03:00 and 15:00" + zone,
-		Former: []jobscript.FormerSchedule{
-			{Until: minute(200).UnixMilli(), Description: "every day at 03:00" + zone}}}
-	failed := ledger.TickStatus{At: minute(180), Status: ledger.StatusFailed, Token: 1}
-	if got := new(tool).remedy("pay", h, failed); !strings.Contains(got, " rerun pay ") {
-		t.Errorf("got %q, want the command that reruns the tick", got)
+	for former, present := range map[string]string{
+		"every day at 03:00" + zone: "every day at 03:00 and 15:00" + zone,
+		"every 2 days at 03:00":     "every 2 days at 03:00 and 15:00",
+	} {
+		h := ledger.JobHistory{Schedule: present,
+			Former: []jobscript.FormerSchedule{{Until: minute(200).UnixMilli(), Description: former}}}
+		failed := ledger.TickStatus{At: minute(180), Status: ledger.StatusFailed, Token: 1}
+		if got := new(tool).remedy("pay", h, failed); !strings.Contains(got, " rerun pay ") {
+			t.Errorf("%s: got %q, want the command that reruns the tick", present, got)
+		}
 	}
 }
 

@@ -53,10 +53,11 @@ func (s Stored) Next(after time.Time) time.Time {
 	return time.Time{}
 }
 
-// ShowsItsTimes reports whether the description is whole, and names a zone that can be loaded.
+// ShowsItsTimes reports whether the schedule's times follow from its description. They do not for a
+// list, for every second day, in a zone without a name, or if the description is shortened.
 func (s Stored) ShowsItsTimes() bool {
-	_, _, isExact := cutZone(boundsPattern.FindStringSubmatch(s.description)[1])
-	return isExact && len(s.description) < MaxStoredLen-utf8.UTFMax
+	isRebuilt := s.HasRoundedTick() || s.spec().Schedule != nil
+	return isRebuilt && len(s.description) < MaxStoredLen-utf8.UTFMax
 }
 
 // HasEnded reports whether the schedule is known to have no tick after the given time.
