@@ -77,14 +77,15 @@ func (s *service) request(replica int, limit, work time.Duration) bool {
 }
 
 // stream sends n requests to random replicas, a random time apart, and returns how many finished.
-func (s *service) stream(n int, meanGap, limit, work time.Duration) int {
+// The requests take the lengths of work in turn.
+func (s *service) stream(n int, meanGap, limit time.Duration, work ...time.Duration) int {
 	random := rand.New(rand.NewPCG(3, 4))
 	var finished atomic.Int64
 	var calls sync.WaitGroup
-	for range n {
+	for i := range n {
 		replica := random.IntN(len(s.replicas))
 		calls.Go(func() {
-			if s.request(replica, limit, work) {
+			if s.request(replica, limit, work[i%len(work)]) {
 				finished.Add(1)
 			}
 		})
@@ -115,6 +116,49 @@ func TestWorkIsFinishedInAnOverload(t *testing.T) {
 			})
 		}
 	}
+}
+
+// For a minute, a call comes each 140 ms. Two of seven hang until their deadlines, and the others
+// take 5 ms. More time saves no hanging call, and in the order of arrival the quick ones all fit.
+func TestQuickCallsFinishBesideHangingOnes(t *testing.T) {
+	t.Parallel()
+	for _, replicas := range []int{1, 3} {
+		t.Run(fmt.Sprint("on ", replicas), func(t *testing.T) {
+			t.Parallel()
+			inService(t, replicas, func(s *service) {
+				const quick, hangs = 5 * time.Millisecond, time.Hour
+				got := s.stream(420, 140*time.Millisecond, 5*time.Second,
+					quick, quick, hangs, quick, quick, quick, hangs)
+				if got < 280 {
+					s.Errorf("%d of 300 quick calls finished, want at least 280", got)
+				}
+			})
+		})
+	}
+}
+
+// For a minute, three calls of 1 s come each second, and one of 1 ms. In the order of arrival,
+// hardly any but the 60 quick ones finish, so those must not keep that order alive.
+func TestAFewQuickCallsDoNotHideAnOverload(t *testing.T) {
+	t.Parallel()
+	inService(t, 1, func(s *service) {
+		var long atomic.Int64
+		s.do = func(ctx context.Context, u *fixture.User, w workFunc, _ ...redlock.LockOption) error {
+			return withDo(ctx, u, func(ctx context.Context) error {
+				began := time.Now()
+				err := w(ctx)
+				if err == nil && time.Since(began) >= time.Second {
+					long.Add(1)
+				}
+				return err
+			})
+		}
+		s.stream(240, 250*time.Millisecond, 5*time.Second,
+			time.Second, time.Second, time.Second, time.Millisecond)
+		if got := long.Load(); got < 45 {
+			s.Errorf("%d long calls finished, want at least 45 of the 65 that fit", got)
+		}
+	})
 }
 
 // A visit is one call of a scene. Its times are in milliseconds after the scene's start.
@@ -155,6 +199,15 @@ func TestWhichCallsQueueAnew(t *testing.T) {
 	// The holder is slow. The next call waits for 10 s, and is cut after 0.5 s: the need is 4 s.
 	slow := visit{work: 10_000}
 	slight := visit{at: 10, until: 10_500, work: 1000}
+	// After a slow holder on another replica, this replica has finished only the scene's own calls.
+	away, quick := visit{work: 10_000, onOtherReplica: true}, visit{at: 5, work: 1}
+	// cuts returns calls that are cut one after the other, each 0.1 s later.
+	cuts := func(n int) (visits []visit) {
+		for i := range n {
+			visits = append(visits, visit{at: 10 + i, until: 10_500 + 100*i, work: 1000})
+		}
+		return visits
+	}
 	old := func(until int) visit { return visit{name: "old", at: 5000, until: until, work: 100} }
 	newer := visit{name: "new", at: 6000, work: 100}
 	inOrder, overtaken := []string{"old", "new"}, []string{"new", "old"}
@@ -203,6 +256,18 @@ func TestWhichCallsQueueAnew(t *testing.T) {
 		"late calls that have seen a turn keep the need": {
 			append(repeated(4, visit{at: 20, until: 14_000}), slow, slight, old(14_000), newer),
 			overtaken},
+		"a quick turn outweighs two overlong cuts": {
+			append(cuts(2), away, quick, old(11_000), newer), inOrder},
+		"a quick turn does not outweigh three": {
+			append(cuts(3), away, quick, old(11_000), newer), overtaken},
+		"many quick turns outweigh only sixteen": {slices.Concat(cuts(17), repeated(12, quick),
+			[]visit{away, old(12_400), newer}), overtaken},
+		"a cut that is a little longer than the work counts": {
+			[]visit{away, {at: 5, work: 180}, slight, old(12_000), newer}, overtaken},
+		"one quick turn among long ones makes no cut overlong": {
+			[]visit{away, {at: 4, work: 300}, quick, slight, old(11_500), newer}, overtaken},
+		"an overlong cut ends the overload": {[]visit{away, slight, {at: 20, work: 1},
+			{at: 30, until: 15_000, work: 9000}, {at: 40}, old(17_000), newer}, inOrder},
 	} {
 		for method, do := range map[string]doFunc{"Do": withDo, "DoAny": withDoAny(1)} {
 			t.Run(method+"/"+name, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -51,6 +52,8 @@ type cutWork struct {
 	need   time.Duration // a call with less time left is late; zero without an overload
 	cutAt  time.Time     // when a deadline last cut a turn short
 	turnAt time.Time     // when the last turn with a deadline ended
+
+	finished finishedWork
 }
 
 // The constants of cutWork are divisors, except for growthTurns and cutMemory.
@@ -94,23 +97,32 @@ type turn struct {
 
 func (t turn) waited() time.Duration { return t.endedAt.Sub(t.queuedAt) - t.held }
 
+func (t turn) isFinished() bool { return t.endedAt.Before(t.deadline) }
+
 // isCut reports whether the wait has left the work too little time. Work that has had most of its
 // call's time was too slow, and another order would not have saved it.
-func (t turn) isCut() bool { return !t.endedAt.Before(t.deadline) && t.waited() > t.held }
+func (t turn) isCut() bool { return !t.isFinished() && t.waited() > t.held }
 
 // learn changes the need after a turn. One cut turn is usually no overload: a sweeper may work
 // until its deadline on purpose. A second cut during one call's wait is.
 func (w *cutWork) learn(t turn) {
 	w.turnAt = t.endedAt
+	if t.isFinished() {
+		w.finished.add(t.held)
+	}
 	if !t.isCut() {
 		w.need -= w.need / turnFade
 		return
 	}
 	isSecondCut := w.cutAt.After(t.queuedAt)
 	isSlight := t.held < t.waited()/slightTurn
-	if isSecondCut || isSlight {
+	switch {
+	case w.finished.outweighs(t.held):
+		w.finished.credit--
+		w.need = 0
+	case isSecondCut || isSlight:
 		w.need = min(t.held+t.waited()/waitShare, w.need+growthTurns*t.held)
-	} else {
+	default:
 		w.need = 0
 	}
 	w.cutAt = t.endedAt
@@ -127,6 +139,41 @@ func (w *cutWork) noteLateCall(since time.Time) {
 	if w.turnAt.Before(since) {
 		w.need -= w.need / idleFade
 	}
+}
+
+// finishedWork keeps the order of arrival for quick calls beside hanging ones. Suppose that five
+// calls of 5 ms and two that hang come each second, all with a deadline of 5 s. In that order, a
+// hanging call wins with 0.5 s left, and all quick calls finish. If cutWork gave each winner 2.5 s,
+// no hanging call would finish either, and most quick ones would run out of time behind them.
+type finishedWork struct {
+	mean   time.Duration // the moving average of the turns that ended in time
+	credit int           // how many overlong cut turns they still outweigh
+}
+
+const (
+	// meanTurns is about how many finished turns count in their mean.
+	meanTurns = 8
+	// A cut turn is overlong if it took over overlongFactor times that mean. Suppose that work takes
+	// 10 to 190 ms in an overload. With the mean itself as the limit, ordinary cuts would not count.
+	overlongFactor = 2
+	// A finished turn outweighs creditPerTurn overlong ones. Suppose that three calls of 1 s and one
+	// of 1 ms come each second. The long ones need more time, and the few others must not hide that.
+	creditPerTurn = 2
+	// maxCredit limits how long the past counts. Suppose that work of 20 ms takes 200 ms from 03:00
+	// on. Its cut turns are overlong at first, but they are an overload.
+	maxCredit = 16
+)
+
+func (f *finishedWork) add(held time.Duration) {
+	f.mean = cmp.Or(f.mean, held)
+	f.mean += (held - f.mean) / meanTurns
+	f.credit = min(f.credit+creditPerTurn, maxCredit)
+}
+
+// outweighs reports whether a cut turn of that length shows no overload, because enough other calls
+// have finished in much less time.
+func (f *finishedWork) outweighs(held time.Duration) bool {
+	return f.credit > 0 && held > overlongFactor*f.mean
 }
 
 // noteTurn passes the turn of l, whose work under ctx has just returned, to the calls that wait.
