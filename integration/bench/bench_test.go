@@ -29,8 +29,12 @@ func TestSuitesPrintTheirTables(t *testing.T) {
 		"overload": {run{duration: moment, only: "3 replicas, 2s, load 4"}, "2s, load 4 redsync"},
 		"election": {run{rounds: 5, policy: "volatile-lru"}, "20 quorumlock 0 0"},
 		"burst":    {run{rounds: 1, jobs: 3, only: "1 ms"}, "3 jobs, 1 ms Scheduler "},
+		"delay":    {run{rounds: 1, only: "20 jobs, 3"}, "20 jobs, 3 nodes NewScheduler 20 "},
+		"restart":  {run{rounds: 1, duration: moment}, "redsync 1 "},
 		"growth":   {run{jobs: 1, only: "lists"}, "Client.Lists, beside n clients 1"},
 		"idle":     {run{duration: moment}, "service, with scrapes and RepeatUnfinished"},
+
+		"connections": {run{duration: moment, only: "20 ms"}, "20 ms, 64 waiters quorumlock "},
 	} {
 		t.Run(suite, func(t *testing.T) {
 			t.Parallel()
@@ -62,6 +66,7 @@ func TestBadFlagsAreNamed(t *testing.T) {
 	for want, err := range map[string]error{
 		`unknown suite "lock": use locks`: new(run).measure(t.Context(), "lock", nil, nil),
 		"-for must be whole seconds":      (&run{duration: 7 * time.Second}).checkBurstInterval(),
+		"-for must be at least 4s":        (&run{duration: time.Second}).checkDelayInterval(4),
 		"must not be negative":            (&run{jobs: -1}).measure(t.Context(), "burst", nil, nil),
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -76,8 +81,19 @@ func TestRunsAreCountedByTick(t *testing.T) {
 	runs.add(schedule.Tick{Job: "a"})
 	runs.add(schedule.Tick{Job: "b"})
 	runs.add(schedule.Tick{Job: "a"})
-	if s := runs.summary(); s.missing != 1 || s.repeated != 1 {
-		t.Errorf("got %+v, want 1 missing and 1 repeated", s)
+	if s := runs.summary(); s.missing != 1 || s.repeated != 1 || len(s.delays) != 2 {
+		t.Errorf("got %+v, want 1 missing, 1 repeated and 2 delays", s)
+	}
+}
+
+func TestARunCountsForTheLastTickOfItsCadence(t *testing.T) {
+	t.Parallel()
+	when := cadence{interval: 4 * time.Second, offset: 3 * time.Second}
+	noon := time.Date(2020, 1, 1, 12, 0, 0, 0, time.UTC)
+	for second, want := range map[time.Duration]int{0: 59, 2: 59, 3: 3, 6: 3, 7: 7} {
+		if got := when.lastTick(noon.Add(second * time.Second)); got.Second() != want {
+			t.Errorf("at second %d: got %v, want second %d", second, got, want)
+		}
 	}
 }
 

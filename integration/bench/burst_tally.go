@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,6 +18,7 @@ type runTally struct {
 	ran     map[string]int // by tick
 	runs    int
 	longest time.Duration
+	delays  []time.Duration // of each tick's first run
 }
 
 func newRunTally(expected int) *runTally {
@@ -30,20 +32,33 @@ func (t *runTally) add(tick schedule.Tick) {
 	defer t.mu.Unlock()
 	t.runs++
 	t.longest = max(t.longest, delay)
-	if t.ran[id]++; t.ran[id] == 1 && len(t.ran) == t.expected {
+	if t.ran[id]++; t.ran[id] > 1 {
+		return
+	}
+	t.delays = append(t.delays, delay)
+	if len(t.ran) == t.expected {
 		close(t.complete)
 	}
 }
 
 // A runSummary is the result of a runTally.
 type runSummary struct {
-	longest           time.Duration // from the scheduled time to the start of the run
+	longest           time.Duration   // from the scheduled time to the start of the run
+	delays            []time.Duration // the same for the first run of each tick
 	missing, repeated int
 }
 
 func (t *runTally) summary() runSummary {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return runSummary{longest: t.longest, missing: t.expected - len(t.ran),
-		repeated: t.runs - len(t.ran)}
+	return runSummary{longest: t.longest, delays: slices.Clone(t.delays),
+		missing: t.expected - len(t.ran), repeated: t.runs - len(t.ran)}
+}
+
+// check returns an error unless each tick has started once.
+func (s runSummary) check() error {
+	if s.missing > 0 {
+		return fmt.Errorf("%w: use a quieter machine, or a longer -for", errNotStarted)
+	}
+	return checkRepeats(s.repeated)
 }

@@ -30,7 +30,7 @@ import (
 var suites = map[string]func(context.Context, *run) (report.Table, error){
 	"locks": locks, "handoff": handoffs, "election": elections,
 	"idle": idle, "elector": electors, "burst": bursts, "hot": hotName, "growth": growth,
-	"overload": overload,
+	"overload": overload, "delay": startDelays, "restart": restarts, "connections": connections,
 	"gocron": func(ctx context.Context, r *run) (report.Table, error) {
 		return schedulers.MeasurePrograms(ctx, r.only, r.progress)
 	},
@@ -43,8 +43,8 @@ var suites = map[string]func(context.Context, *run) (report.Table, error){
 	},
 }
 
-const suiteNames = "locks, handoff, hot, overload, election, burst, idle, growth, schedulers," +
-	" gocron or elector"
+const suiteNames = "locks, handoff, hot, overload, election, restart, connections, delay, burst," +
+	" idle, growth, schedulers, gocron or elector"
 
 const (
 	defaultNodes = 5
@@ -71,19 +71,21 @@ func main() {
 	r := run{libraries: peers.All()}
 	suite := flag.String("suite", "locks", suiteNames)
 	flag.IntVar(&r.rounds, "rounds", 0, "locks, handoff: rounds (default 5); election: 300;"+
-		" burst: ticks (default 12)")
+		" burst: ticks (default 12); delay: ticks (default 13); restart: restarts (default 5)")
 	flag.DurationVar(&r.duration, "for", 0, "locks, handoff: one turn (default 700ms); idle: 15m;"+
 		" hot: one turn (default 11s); overload: one turn (default 30s);"+
-		" burst: the jobs' interval, in whole seconds that divide 60")
-	flag.StringVar(&r.only, "case", "", "locks, handoff, hot, overload, burst, growth: only cases"+
-		" whose names contain one of these texts, separated by | and with $ for the end of the"+
-		" name; gocron: only jobs with this text")
-	flag.StringVar(&r.onlyLibraries, "library", "", "locks, burst: like -case, for the libraries"+
-		" and hooks")
+		" connections: one turn (default 2s); restart: the downtime (default 1s);"+
+		" burst, delay: the jobs' interval, in whole seconds that divide 60")
+	flag.StringVar(&r.only, "case", "", "locks, handoff, hot, overload, connections, delay, burst,"+
+		" growth: only cases whose names contain one of these texts, separated by | and with $ for"+
+		" the end of the name; gocron: only jobs with this text")
+	flag.StringVar(&r.onlyLibraries, "library", "", "locks, connections, burst: like -case, for"+
+		" the libraries and hooks")
 	flag.IntVar(&r.replicas, "replicas", 0, "idle: replicas (default 3)")
 	flag.IntVar(&r.jobs, "jobs", 0, "burst: jobs (default 1000); idle: 10; growth: the smaller size")
-	flag.StringVar(&r.policy, "policy", "", "locks, handoff, hot, overload, election, burst, idle,"+
-		" elector: the servers' maxmemory-policy, such as volatile-lru (default noeviction)")
+	flag.StringVar(&r.policy, "policy", "", "locks, handoff, hot, overload, election, restart,"+
+		" connections, delay, burst, idle, elector: the servers' maxmemory-policy, such as"+
+		" volatile-lru (default noeviction)")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second interrupt ends the program at once

@@ -31,14 +31,18 @@ func Start(tb testing.TB, route func(client net.Conn) Route) (addr string, stop 
 func Serve(tb testing.TB, l net.Listener, route func(client net.Conn) Route) (stop func()) {
 	ctx, stop := context.WithCancel(context.Background())
 	tb.Cleanup(stop)
-	context.AfterFunc(ctx, func() { l.Close() })
-	go func() {
-		for client, err := l.Accept(); err == nil; client, err = l.Accept() {
-			context.AfterFunc(ctx, func() { client.Close() })
-			go func() { route(client).forward(client) }()
-		}
-	}()
+	go Run(ctx, l, route)
 	return stop
+}
+
+// Run is Serve for a program that is no test. It blocks until ctx ends, which closes l and all
+// connections.
+func Run(ctx context.Context, l net.Listener, route func(client net.Conn) Route) {
+	context.AfterFunc(ctx, func() { l.Close() })
+	for client, err := l.Accept(); err == nil; client, err = l.Accept() {
+		context.AfterFunc(ctx, func() { client.Close() })
+		go func() { route(client).forward(client) }()
+	}
 }
 
 func (r Route) forward(client net.Conn) {
