@@ -18,7 +18,7 @@ spec:
               topologyKey: kubernetes.io/hostname
       containers:
         - name: redis
-          image: redis:7.4
+          image: redis:8.12
           readinessProbe:
             tcpSocket: {port: 6379}
             # The delay makes a rollout wait. It allows 30 s for DNS caches, 10 s for clients to

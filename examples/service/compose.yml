@@ -2,7 +2,7 @@
 # machine and a password.
 
 x-node: &node
-  image: ${REDIS_IMAGE:-redis:7.4}
+  image: ${REDIS_IMAGE:-redis:8.12}
   # The three append settings are those that TrustAOF needs: a node then restarts without a pause.
   # No port is published, so only the replicas can reach the nodes.
   command: >-

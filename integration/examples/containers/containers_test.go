@@ -19,7 +19,7 @@ import (
 
 // startRedis starts a server on a free port of 127.0.0.1, and removes it when the test ends.
 func startRedis(t *testing.T) (server testcontainers.Container, addr string) {
-	image := cmp.Or(os.Getenv("QUORUMLOCK_REDIS_IMAGE"), "redis:7.4")
+	image := cmp.Or(os.Getenv("QUORUMLOCK_REDIS_IMAGE"), "redis:8.12")
 	server, err := testcontainers.Run(t.Context(), image,
 		testcontainers.WithEntrypoint("redis-server"),
 		testcontainers.WithCmd("--protected-mode", "no", "--save", ""),

@@ -9,7 +9,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 )
 
-// The container tests compile the shim on this machine, and load it in an image such as redis:7.4.
+// The container tests compile the shim on this machine, and load it in an image. The oldest of
+// those, redis:7, is based on Debian 12.
 func TestTheShimNeedsNoNewerGlibcThanDebian12Has(t *testing.T) {
 	t.Parallel()
 	long.Processes(t)
