@@ -1,10 +1,13 @@
 package spec
 
 import (
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/redlock"
 )
 
 func TestASentenceSaysWhatACrontabDoes(t *testing.T) {
@@ -73,13 +76,43 @@ func TestASentencePromisesOnlyTicksThatExist(t *testing.T) {
 		{gocron.DailyJob(1, gocron.NewAtTimes(at(9), at(8), at(9))), "every day at 08:00 and 09:00"},
 		{gocron.MonthlyJob(1, gocron.NewDaysOfTheMonth(31), nine), "every month on day 31" + ifAny},
 		{gocron.MonthlyJob(1, gocron.NewDaysOfTheMonth(28), nine), "every month on day 28 at 09:00"},
-		{gocron.WeeklyJob(1, gocron.NewWeekdays(7), nine), "every week on Sunday at 09:00"},
-		{gocron.WeeklyJob(1, gocron.NewWeekdays(0, 7, 0), nine), "every week on Sunday at 09:00"},
+		{gocron.WeeklyJob(1, gocron.NewWeekdays(0, 0), nine), "every week on Sunday at 09:00"},
+		{cron("0 9 * * 7"), "every week on Sunday at 09:00"},
+		{cron("0 9 * * 0,7"), "every week on Sunday at 09:00"},
 	} {
 		if s, err := New(c.when, time.UTC, dialectNow, Bounds{}); err != nil || s.Sentence() != c.want {
 			t.Errorf("got %q, %v, want %q", s.Sentence(), err, c.want)
 		}
 	}
+}
+
+// gocron v2.23.2 accepts the weekday 7, but its later code does not.
+func TestTheWeekdaySevenIsSundayUnlessGocronRefusesIt(t *testing.T) {
+	t.Parallel()
+	const want = "every week on Sunday at 09:00"
+	nine := gocron.NewAtTimes(gocron.NewAtTime(9, 0, 0))
+	for _, days := range []gocron.Weekdays{gocron.NewWeekdays(7), gocron.NewWeekdays(0, 7, 0)} {
+		when := gocron.WeeklyJob(1, days, nine)
+		s, err := New(when, time.UTC, dialectNow, Bounds{})
+		if refusal := refusalOfGocron(t, when); refusal != nil {
+			if !errors.Is(err, refusal) || !errors.Is(err, redlock.ErrInvalid) {
+				t.Errorf("%d: got %v, want ErrInvalid with %q", days(), err, refusal)
+			}
+		} else if err != nil || s.Sentence() != want {
+			t.Errorf("%d: got %q, %v, want %q", days(), s.Sentence(), err, want)
+		}
+	}
+}
+
+// refusalOfGocron returns the error of a plain gocron for a job, or nil.
+func refusalOfGocron(t *testing.T, when gocron.JobDefinition) error {
+	s, err := gocron.NewScheduler()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Shutdown()
+	_, err = s.NewJob(when, gocron.NewTask(func() {}))
+	return err
 }
 
 func TestASentenceExcludesATickAtTheStop(t *testing.T) {
