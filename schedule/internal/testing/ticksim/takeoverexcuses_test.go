@@ -52,6 +52,10 @@ func (c *takeoverChecker) excuseCost(tick gocronTick) string {
 		return "it was queued or dropped on a standby, behind a call that waited in vain"
 	case c.metFormerLeader(tick):
 		return "the standby had run the job's previous tick as the leader"
+	case c.metOwnRunUnderLimit(tick):
+		return "gocron has a limit, and the new leader's run of an earlier term still had a slot"
+	case c.wasRefusedBeforeSilence(tick):
+		return "most nodes fell silent after it was due on a standby, and before the leader ran it"
 	}
 	return ""
 }
@@ -117,9 +121,46 @@ func (c *takeoverChecker) metFormerLeader(tick gocronTick) bool {
 		if !hadRun || call.led || call.by != c.nextLeader(tick) {
 			return false
 		}
-		return slices.ContainsFunc(c.runs, func(run *gocronCall) bool {
-			return run.by != call.by && last.asked < run.asked && run.asked < call.asked
+		return c.otherRanBetween(last, call)
+	})
+}
+
+// otherRanBetween reports whether another replica has started a run between two calls of one.
+func (c *takeoverChecker) otherRanBetween(first, second *gocronCall) bool {
+	return slices.ContainsFunc(c.runs, func(run *gocronCall) bool {
+		return run.by != first.by && first.asked < run.asked && run.asked < second.asked
+	})
+}
+
+// metOwnRunUnderLimit reports whether a leader has refused the tick while its own run of an earlier
+// term occupied a slot of gocron's limit.
+//
+// Suppose that a replica starts a long run at 03:01:03, and resigns. Its successor runs a job at
+// 03:01:17, and fails. When the first replica leads again, its call of 03:02:03 can be for that
+// job's tick, which has waited for a slot.
+func (c *takeoverChecker) metOwnRunUnderLimit(tick gocronTick) bool {
+	return c.limit > 0 && slices.ContainsFunc(c.callsOf[tick], func(call *gocronCall) bool {
+		return call.led && slices.ContainsFunc(c.runs, func(run *gocronCall) bool {
+			hasSlot := run.by == call.by && call.asked < c.ended(run)
+			return hasSlot && c.otherRanBetween(run, call)
 		})
+	})
+}
+
+// wasRefusedBeforeSilence reports whether a standby had already refused the tick when most nodes
+// fell silent.
+//
+// Suppose that the standby's clock is 130 ms ahead of the leader's, and that the silence begins
+// when the leader's shows 02:59:59.995. The standby has then answered its call for 03:00:00.
+func (c *takeoverChecker) wasRefusedBeforeSilence(tick gocronTick) bool {
+	return slices.ContainsFunc(c.events, func(e pastEvent) bool {
+		refusedBefore := func(call *gocronCall) bool { return !call.led && call.answered < e.from }
+		metSilence := func(call *gocronCall) bool {
+			return call.led && call.asked <= e.to && e.from <= call.answered
+		}
+		calls := c.callsOf[tick]
+		return e.name == silentMajority && slices.ContainsFunc(calls, refusedBefore) &&
+			slices.ContainsFunc(calls, metSilence)
 	})
 }
 
