@@ -199,7 +199,8 @@ func DescribedZone(description string) *time.Location {
 	rest, zone, isExact := cutZone(text)
 	isWhole := len(description) < MaxStoredLen-utf8.UTFMax // a shortened one may have lost its zone
 	hasTimesOfDay := strings.HasPrefix(text, "crontab ") || daysPattern.MatchString(text)
-	if isExact && (rest != text || (isWhole && hasTimesOfDay)) {
+	namesZone, impliesUTC := rest != text, isWhole && hasTimesOfDay
+	if isExact && (namesZone || impliesUTC) {
 		return zone
 	}
 	return nil
