@@ -137,30 +137,6 @@ func TestQuickCallsFinishBesideHangingOnes(t *testing.T) {
 	}
 }
 
-// For a minute, three calls of 1 s come each second, and one of 1 ms. In the order of arrival,
-// hardly any but the 60 quick ones finish, so those must not keep that order alive.
-func TestAFewQuickCallsDoNotHideAnOverload(t *testing.T) {
-	t.Parallel()
-	inService(t, 1, func(s *service) {
-		var long atomic.Int64
-		s.do = func(ctx context.Context, u *fixture.User, w workFunc, _ ...redlock.LockOption) error {
-			return withDo(ctx, u, func(ctx context.Context) error {
-				began := time.Now()
-				err := w(ctx)
-				if err == nil && time.Since(began) >= time.Second {
-					long.Add(1)
-				}
-				return err
-			})
-		}
-		s.stream(240, 250*time.Millisecond, 5*time.Second,
-			time.Second, time.Second, time.Second, time.Millisecond)
-		if got := long.Load(); got < 45 {
-			s.Errorf("%d long calls finished, want at least 45 of the 65 that fit", got)
-		}
-	})
-}
-
 // A visit is one call of a scene. Its times are in milliseconds after the scene's start.
 type visit struct {
 	name           string

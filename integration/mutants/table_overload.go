@@ -171,7 +171,7 @@ var overloadMutants = []Mutant{
 		Old:     "w.finished.credit--",
 		New:     "",
 		Package: "./redlock",
-		Run:     "^TestAFewQuickCallsDoNotHideAnOverload$",
+		Run:     "^TestWhichCallsQueueAnew$",
 	},
 	{
 		Name:    "overload: a quick call outweighs only one cut",
