@@ -76,23 +76,26 @@ func (s *service) request(replica int, limit, work time.Duration) bool {
 	return s.do(ctx, s.replicas[replica%len(s.replicas)], workFor(work)) == nil
 }
 
-// stream sends n requests to random replicas, a random time apart, and returns how many finished.
-// The requests take the lengths of work in turn.
-func (s *service) stream(n int, meanGap, limit time.Duration, work ...time.Duration) int {
+// stream sends a request for each length of work to random replicas, a random time apart. It
+// returns the lengths of those that finished.
+func (s *service) stream(meanGap, limit time.Duration, lengths []time.Duration) []time.Duration {
 	random := rand.New(rand.NewPCG(3, 4))
-	var finished atomic.Int64
+	var finished []time.Duration
+	var mu sync.Mutex
 	var calls sync.WaitGroup
-	for i := range n {
+	for _, work := range lengths {
 		replica := random.IntN(len(s.replicas))
 		calls.Go(func() {
-			if s.request(replica, limit, work[i%len(work)]) {
-				finished.Add(1)
+			if s.request(replica, limit, work) {
+				mu.Lock()
+				defer mu.Unlock()
+				finished = append(finished, work)
 			}
 		})
 		time.Sleep(time.Duration(2 * random.Float64() * float64(meanGap)))
 	}
 	calls.Wait()
-	return int(finished.Load())
+	return finished
 }
 
 // For 30 s, three times as many calls come as can be served.
@@ -108,7 +111,8 @@ func TestWorkIsFinishedInAnOverload(t *testing.T) {
 				t.Parallel()
 				inService(t, replicas, func(s *service) {
 					s.do = tc.do
-					got := s.stream(3*capacity*tc.slots, work/3/time.Duration(tc.slots), 15*work, work)
+					calls := slices.Repeat([]time.Duration{work}, 3*capacity*tc.slots)
+					got := len(s.stream(work/3/time.Duration(tc.slots), 15*work, calls))
 					if want := capacity * tc.slots * 9 / 10; got < want {
 						s.Errorf("%d calls finished, want at least %d", got, want)
 					}
@@ -122,19 +126,42 @@ func TestWorkIsFinishedInAnOverload(t *testing.T) {
 // take 5 ms. More time saves no hanging call, and in the order of arrival the quick ones all fit.
 func TestQuickCallsFinishBesideHangingOnes(t *testing.T) {
 	t.Parallel()
-	for _, replicas := range []int{1, 3} {
-		t.Run(fmt.Sprint("on ", replicas), func(t *testing.T) {
+	const quick, hangs = 5 * time.Millisecond, time.Hour
+	calls := slices.Repeat([]time.Duration{quick, quick, hangs, quick, quick, quick, hangs}, 60)
+	for name, tc := range map[string]struct {
+		replicas int
+		work     []time.Duration
+		want     int // of 300
+	}{
+		"on one replica":      {1, calls, 280},
+		"on three replicas":   {3, calls, 280},
+		"after one long call": {1, slices.Concat([]time.Duration{2 * time.Second}, calls), 150},
+	} {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inService(t, replicas, func(s *service) {
-				const quick, hangs = 5 * time.Millisecond, time.Hour
-				got := s.stream(420, 140*time.Millisecond, 5*time.Second,
-					quick, quick, hangs, quick, quick, quick, hangs)
-				if got < 280 {
-					s.Errorf("%d of 300 quick calls finished, want at least 280", got)
+			inService(t, tc.replicas, func(s *service) {
+				got := s.stream(140*time.Millisecond, 5*time.Second, tc.work)
+				if len(got) < tc.want {
+					s.Errorf("%d calls finished, want at least %d", len(got), tc.want)
 				}
 			})
 		})
 	}
+}
+
+// For 40 s, three calls of 1 s come each second, and twelve of 2 ms. Most calls finish in the order
+// of arrival, but hardly any of the long ones.
+func TestQuickCallsDoNotHideAnOverload(t *testing.T) {
+	t.Parallel()
+	const quick, long = 2 * time.Millisecond, time.Second
+	inService(t, 3, func(s *service) {
+		got := s.stream(time.Second/15, 10*time.Second,
+			slices.Repeat([]time.Duration{quick, quick, long, quick, quick}, 120))
+		got = slices.DeleteFunc(got, func(work time.Duration) bool { return work == quick })
+		if len(got) < 33 {
+			s.Errorf("%d long calls finished, want at least 33 of the 50 that fit", len(got))
+		}
+	})
 }
 
 // A visit is one call of a scene. Its times are in milliseconds after the scene's start.
@@ -177,6 +204,7 @@ func TestWhichCallsQueueAnew(t *testing.T) {
 	slight := visit{at: 10, until: 10_500, work: 1000}
 	// After a slow holder on another replica, this replica has finished only the scene's own calls.
 	away, quick := visit{work: 10_000, onOtherReplica: true}, visit{at: 5, work: 1}
+	ordinary := repeated(3, visit{at: 5, work: 100})
 	// cuts returns calls that are cut one after the other, each 0.1 s later.
 	cuts := func(n int) (visits []visit) {
 		for i := range n {
@@ -236,12 +264,16 @@ func TestWhichCallsQueueAnew(t *testing.T) {
 			append(cuts(2), away, quick, old(11_000), newer), inOrder},
 		"a quick turn does not outweigh three": {
 			append(cuts(3), away, quick, old(11_000), newer), overtaken},
-		"many quick turns outweigh only sixteen": {slices.Concat(cuts(17), repeated(12, quick),
+		"many quick turns do not outweigh seventeen": {slices.Concat(cuts(17), repeated(12, quick),
 			[]visit{away, old(12_400), newer}), overtaken},
 		"a cut that is a little longer than the work counts": {
-			[]visit{away, {at: 5, work: 180}, slight, old(12_000), newer}, overtaken},
-		"one quick turn among long ones makes no cut overlong": {
+			[]visit{away, {at: 5, work: 220}, slight, old(12_000), newer}, overtaken},
+		"a quick turn after a long one makes no cut overlong": {
 			[]visit{away, {at: 4, work: 300}, quick, slight, old(11_500), newer}, overtaken},
+		"an overlong cut explains three short ones": {
+			slices.Concat(cuts(4), ordinary, []visit{away, old(11_200), newer}), inOrder},
+		"an overlong cut does not explain four": {
+			slices.Concat(cuts(5), ordinary, []visit{away, old(11_200), newer}), overtaken},
 		"an overlong cut ends the overload": {[]visit{away, slight, {at: 20, work: 1},
 			{at: 30, until: 15_000, work: 9000}, {at: 40}, old(17_000), newer}, inOrder},
 	} {

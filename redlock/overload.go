@@ -1,7 +1,6 @@
 package redlock
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -52,8 +51,7 @@ type cutWork struct {
 	need   time.Duration // a call with less time left is late; zero without an overload
 	cutAt  time.Time     // when a deadline last cut a turn short
 	turnAt time.Time     // when the last turn with a deadline ended
-
-	finished finishedWork
+	hangs  hangingWork
 }
 
 // The constants of cutWork are divisors, except for growthTurns and cutMemory.
@@ -107,8 +105,10 @@ func (t turn) isCut() bool { return !t.isFinished() && t.waited() > t.held }
 // until its deadline on purpose. A second cut during one call's wait is.
 func (w *cutWork) learn(t turn) {
 	w.turnAt = t.endedAt
-	if t.isFinished() {
-		w.finished.add(t.held)
+	w.hangs.learn(t)
+	if w.hangs.explains(t) {
+		w.need = 0
+		return
 	}
 	if !t.isCut() {
 		w.need -= w.need / turnFade
@@ -116,13 +116,9 @@ func (w *cutWork) learn(t turn) {
 	}
 	isSecondCut := w.cutAt.After(t.queuedAt)
 	isSlight := t.held < t.waited()/slightTurn
-	switch {
-	case w.finished.outweighs(t.held):
-		w.finished.credit--
-		w.need = 0
-	case isSecondCut || isSlight:
+	if isSecondCut || isSlight {
 		w.need = min(t.held+t.waited()/waitShare, w.need+growthTurns*t.held)
-	default:
+	} else {
 		w.need = 0
 	}
 	w.cutAt = t.endedAt
@@ -141,39 +137,51 @@ func (w *cutWork) noteLateCall(since time.Time) {
 	}
 }
 
-// finishedWork keeps the order of arrival for quick calls beside hanging ones. Suppose that five
+// hangingWork keeps the order of arrival for quick calls beside hanging ones. Suppose that five
 // calls of 5 ms and two that hang come each second, all with a deadline of 5 s. In that order, a
 // hanging call wins with 0.5 s left, and all quick calls finish. If cutWork gave each winner 2.5 s,
 // no hanging call would finish either, and most quick ones would run out of time behind them.
-type finishedWork struct {
-	mean   time.Duration // the moving average of the turns that ended in time
-	credit int           // how many overlong cut turns they still outweigh
+type hangingWork struct {
+	longest time.Duration // of the finished turns
+	doubt   int           // for how many more unfinished turns the last overlong one counts
+	credit  int           // how many more unfinished turns the finished ones outweigh
 }
 
 const (
-	// meanTurns is about how many finished turns count in their mean.
-	meanTurns = 8
-	// A cut turn is overlong if it took over overlongFactor times that mean. Suppose that work takes
-	// 10 to 190 ms in an overload. With the mean itself as the limit, ordinary cuts would not count.
-	overlongFactor = 2
-	// A finished turn outweighs creditPerTurn overlong ones. Suppose that three calls of 1 s and one
-	// of 1 ms come each second. The long ones need more time, and the few others must not hide that.
-	creditPerTurn = 2
-	// maxCredit limits how long the past counts. Suppose that work of 20 ms takes 200 ms from 03:00
-	// on. Its cut turns are overlong at first, but they are an overload.
-	maxCredit = 16
+	// An unfinished turn is overlong if it outlasts the longest finished one, plus that divided by
+	// overlongMargin. Suppose that work of 100 to 105 ms ignores its context. Without the margin, a
+	// turn that ends just after its deadline would often count as hanging.
+	overlongMargin = 2
+	// Each unfinished turn lowers the longest by longestFade. Suppose that one call takes 2 s at
+	// 03:00, and others hang from then on. None of their turns of 0.5 s would ever be overlong.
+	longestFade = 16
+	// An overlong turn counts for doubtTurns unfinished ones. Suppose that the other calls take
+	// 200 ms. Many hanging calls then win too late to outlast them, and look like an overload.
+	doubtTurns = 4
+	// A finished turn outweighs creditPerTurn unfinished ones, up to maxCredit. Suppose that work of
+	// 5 ms takes a second from 03:00 on. All its cut turns are overlong, but more time would help,
+	// and the order of arrival no longer serves any call.
+	creditPerTurn = 3
+	maxCredit     = 16
 )
 
-func (f *finishedWork) add(held time.Duration) {
-	f.mean = cmp.Or(f.mean, held)
-	f.mean += (held - f.mean) / meanTurns
-	f.credit = min(f.credit+creditPerTurn, maxCredit)
+func (h *hangingWork) learn(t turn) {
+	if t.isFinished() {
+		h.longest = max(h.longest, t.held)
+		h.credit = min(h.credit+creditPerTurn, maxCredit)
+		return
+	}
+	h.doubt = max(h.doubt-1, 0)
+	if t.held > h.longest+h.longest/overlongMargin {
+		h.doubt = doubtTurns
+	}
+	h.longest -= h.longest / longestFade
+	h.credit = max(h.credit-1, 0)
 }
 
-// outweighs reports whether a cut turn of that length shows no overload, because enough other calls
-// have finished in much less time.
-func (f *finishedWork) outweighs(held time.Duration) bool {
-	return f.credit > 0 && held > overlongFactor*f.mean
+// explains reports whether the work of the last turn seems to hang, while enough others finish.
+func (h *hangingWork) explains(t turn) bool {
+	return !t.isFinished() && h.doubt > 0 && h.credit > 0
 }
 
 // noteTurn passes the turn of l, whose work under ctx has just returned, to the calls that wait.
