@@ -3,35 +3,36 @@ package quorum_test
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/nodes/guard"
 	"github.com/quorumlock/quorumlock/internal/nodes/timing"
-	"github.com/quorumlock/quorumlock/internal/redis/redisnode"
-	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/scenes"
+	"github.com/quorumlock/quorumlock/internal/testing/scenes/search"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// TestScenes plays the files in testdata, whose README describes their lines.
+// TestScenes plays the files in testdata, whose README describes their lines. Scenes are not
+// played in parallel; see search.NewStage.
 func TestScenes(t *testing.T) {
-	t.Parallel()
-	scenes.Check(t, "testdata/*.txt", func(t *testing.T, script *scenes.Script) {
-		synctest.Test(t, func(t *testing.T) {
-			s := &scene{t: t, out: script, clients: map[string]*sceneClient{}}
-			for words := range script.Inputs() {
-				s.input(words)
-				synctest.Wait()
-			}
-			for _, c := range s.clients {
-				c.stop()
-			}
-		})
+	scenes.Check(t, "testdata/*.txt", playScene)
+}
+
+func playScene(t *testing.T, script *scenes.Script) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &scene{t: t, out: script, clients: map[string]*sceneClient{}}
+		for words := range script.Inputs() {
+			s.input(search.Wait(words))
+		}
+		s.End()
+		for _, c := range s.clients {
+			_ = c.Close(t.Context()) // a release may fail on a stopped node
+		}
 	})
 }
 
@@ -39,22 +40,18 @@ const sceneLock = "report"
 
 // A scene has real engines and scripts. It takes the place of redlock's timer for renewals.
 type scene struct {
+	*search.Stage
 	t       *testing.T
 	out     *scenes.Script
 	began   time.Time
-	nodes   []*sceneNode
+	timeout time.Duration // of a request
 	clients map[string]*sceneClient
-}
-
-type sceneNode struct {
-	*fakenode.Node
-	snapshot     *fakenode.Snapshot
-	firstAcquire *fakenode.Executed // of the scene's lock
+	holders holders
 }
 
 type sceneClient struct {
 	*fixture
-	links   []*fakenode.Link
+	name    string
 	lock    quorum.Outcome
 	missing vote.Set // what the last renewal has left to repair
 }
@@ -69,30 +66,18 @@ func (s *scene) input(words []string) {
 		time.Sleep(at - time.Since(s.began))
 		words = words[1:]
 	}
-	switch actor := words[0]; actor {
-	case "nodes":
-		s.begin(len(words[1]))
-	case "x", "y":
-		s.act(actor, words[1], words[2:])
-	default:
-		s.onNode(s.nodes[actor[0]-'A'], strings.Join(words[1:], " "))
-	}
-}
-
-func (s *scene) begin(n int) {
-	for i := range n {
-		s.nodes = append(s.nodes, &sceneNode{Node: fakenode.New(string(rune('A' + i)))})
-	}
-	s.client("x").admit()
-	time.Sleep(ttl) // Admit has moved the fencing tokens ahead
-	for _, node := range s.nodes {
-		node.OnExecuted(func(e fakenode.Executed) {
-			if e.Script == "acquire" {
-				node.firstAcquire = cmp.Or(node.firstAcquire, &e)
+	if words[0] == "nodes" {
+		s.Stage, s.began = search.NewStage(s.t, words[1]), time.Now()
+		s.timeout = cmp.Or(search.Duration(words), timeout)
+	} else if !s.Fault(words) {
+		c := s.client(words[0])
+		s.Host(c.name).Step(words[1:], func(verb string, args []string) {
+			if slices.Contains(args, "end") {
+				s.holders.awaitEnd()
 			}
+			s.act(c, verb, cmp.Or(search.Duration(args), ttl))
 		})
 	}
-	s.began = time.Now()
 }
 
 // client returns a client, which starts when the scene first names it.
@@ -100,80 +85,75 @@ func (s *scene) client(name string) *sceneClient {
 	if c := s.clients[name]; c != nil {
 		return c
 	}
-	c := &sceneClient{fixture: &fixture{t: s.t}}
-	var nodes []redisnode.Node
-	for _, node := range s.nodes {
-		c.nodes = append(c.nodes, node.Node)
-		c.links = append(c.links, node.Link())
-		nodes = append(nodes, c.links[len(nodes)])
-	}
-	c.open(nodes, guard.Settings{Limits: timing.Fixed(timeout), MaxTTL: ttl, DriftFactor: 0.16,
-		Clock: clock.System{}, Guard: true})
+	c, host := &sceneClient{fixture: &fixture{t: s.t}, name: name}, s.Host(name)
+	c.open(host.Nodes, guard.Settings{Limits: timing.Fixed(s.timeout), MaxTTL: ttl,
+		DriftFactor: 0.16, Clock: host, Guard: true})
 	s.clients[name] = c
 	return c
 }
 
-func (s *scene) act(name, verb string, args []string) {
-	c := s.client(name)
-	if verb != "reaches" && verb != "locks" && c.lock.Hold == nil {
-		s.print("MISTAKE: %s has no lock: %v", name, c.lock.Errs)
+func (s *scene) act(c *sceneClient, verb string, ttl time.Duration) {
+	if verb != "locks" && c.lock.Hold == nil {
+		s.print("MISTAKE: %s has no lock", c.name)
 		return
 	}
 	switch verb {
-	case "reaches":
-		for i, link := range c.links {
-			link.Faults().LoseRequests(func() bool { return !strings.ContainsRune(args[0], rune('A'+i)) })
-		}
 	case "locks":
-		c.lock = c.acquireAs(s.t.Context(), sceneLock, vote.NewToken(name))
-		s.printVerdict(c, c.lock.Verdict.String(), c.lock.Verdict == vote.Won, c.lock.Started)
-		s.printKeys(c)
+		s.lock(c, ttl)
 	case "renews":
-		var renewal quorum.Extension
-		renewal, c.missing = c.extend(c.lock.Hold)
-		verdicts := map[vote.HoldVerdict]string{vote.HoldKept: "kept", vote.HoldGone: "gone",
-			vote.HoldUnknown: "unknown"}
-		s.printVerdict(c, verdicts[renewal.Verdict], renewal.Verdict == vote.HoldKept, renewal.Started)
-		if renewal.Verdict == vote.HoldGone {
-			return
-		}
-		s.printKeys(c)
-		if c.missing != 0 {
-			s.print("to repair: %s", nodeNames(c.missing))
-		}
+		s.renew(c, ttl)
 	case "repairs":
 		c.lock.Hold.Repair(c.missing, ttl, c.lock.Fencing)
 		s.printKeys(c)
 	case "unlocks":
+		s.holders.end(c.name)
 		c.release(c.lock.Hold)
 	default:
 		s.t.Fatalf("unknown input %q", verb)
 	}
 }
 
-func (s *scene) onNode(node *sceneNode, event string) {
-	switch event {
-	case "saves":
-		node.snapshot = node.Snapshot()
-	case "restarts":
-		node.Restart()
-	case "restarts empty":
-		node.RestartEmpty()
-	case "loads its snapshot":
-		node.RestartFromSnapshot(node.snapshot)
-	case "gets a late copy":
-		node.firstAcquire.Replay()
-	case "is slow":
-		node.Faults().DelayReplies(fakenode.Fixed(timeout * 9 / 10))
-	default:
-		s.t.Fatalf("unknown input %q", event)
+func (s *scene) lock(c *sceneClient, ttl time.Duration) {
+	s.holders.end(c.name)
+	c.missing = 0
+	c.lock = c.Acquire(s.t.Context(), quorum.Claim{Name: sceneLock, Token: vote.NewToken(c.name),
+		TTL: ttl, Deadline: time.Now().Add(2 * s.timeout)})
+	validity := c.Validity(ttl, c.lock.Started)
+	s.printVerdict(c.lock.Verdict.String(), c.lock.Verdict == vote.Won, validity)
+	if c.lock.Verdict == vote.Won && validity > 0 {
+		s.holders.begin(s.out, c.name, validity, c.lock.Fencing)
+	}
+	s.printKeys(c)
+}
+
+func (s *scene) renew(c *sceneClient, ttl time.Duration) {
+	decided, complete := make(chan quorum.Extension, 1), make(chan vote.Set, 1)
+	const renewCounter = false
+	c.lock.Hold.Extend(s.t.Context(), ttl, renewCounter, func(x quorum.Extension) { decided <- x },
+		func(missing vote.Set) { complete <- missing })
+	renewal := <-decided
+	validity := c.Validity(ttl, renewal.Started)
+	verdicts := map[vote.HoldVerdict]string{vote.HoldKept: "kept", vote.HoldGone: "gone",
+		vote.HoldUnknown: "unknown"}
+	s.printVerdict(verdicts[renewal.Verdict], renewal.Verdict == vote.HoldKept, validity)
+	switch renewal.Verdict {
+	case vote.HoldGone:
+		s.holders.end(c.name)
+		return
+	case vote.HoldKept:
+		s.holders.prolong(c.name, validity)
+	}
+	c.missing = <-complete
+	s.printKeys(c)
+	if c.missing != 0 {
+		s.print("to repair: %s", nodeNames(c.missing))
 	}
 }
 
-func (s *scene) printVerdict(c *sceneClient, verdict string, isValid bool, started clock.Reading) {
+func (s *scene) printVerdict(verdict string, isValid bool, validity time.Duration) {
 	verdict = strings.ToUpper(verdict)
 	if isValid {
-		until := time.Since(s.began) + c.Validity(ttl, started)
+		until := time.Since(s.began) + validity
 		verdict += fmt.Sprint(", valid until ", until.Round(10*time.Millisecond))
 	}
 	s.print("%s", verdict)
@@ -181,11 +161,11 @@ func (s *scene) printVerdict(c *sceneClient, verdict string, isValid bool, start
 
 // printKeys prints whose key each node has, and the voters if the client has won the lock.
 func (s *scene) printKeys(c *sceneClient) {
-	time.Sleep(timeout) // for the last replies
+	time.Sleep(timeout + search.Moment) // for the last replies
 	var keys []string
-	for _, node := range s.nodes {
+	for _, node := range s.Nodes {
 		owner, _ := node.Get(sceneLock)
-		keys = append(keys, node.Name()+" "+cmp.Or(vote.Identity(owner), "-"))
+		keys = append(keys, node.Name()[:1]+" "+cmp.Or(vote.Identity(owner), "-"))
 	}
 	text := "keys: " + strings.Join(keys, ", ")
 	if c.lock.Verdict == vote.Won {

@@ -53,6 +53,12 @@ func newMessage(l *Link, batch *redisnode.Batch) *message {
 	return m
 }
 
+// Copy returns a function that delivers a copy of the batch, whose reply is lost.
+func (n *Node) Copy(batch *redisnode.Batch) (deliver func()) {
+	calls := newMessage(n.self, batch).calls
+	return func() { n.arrive(&message{link: n.self, calls: calls, answers: make(chan *answer, 2)}) }
+}
+
 // fill copies the replies into the batch.
 func (a *answer) fill(batch *redisnode.Batch) error {
 	for i, r := range a.replies {

@@ -4,7 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
 )
 
@@ -14,9 +16,7 @@ type SplitTry struct {
 	jobstore.Outcome
 	Decision ledger.Decision
 
-	claimer *Claimer
-	tick    Tick
-	ttl     time.Duration
+	finish func() result
 }
 
 // FirstTry bids for the claim lock, as the first try of Claim does.
@@ -31,12 +31,26 @@ func (c *Claimer) LaterTry(ctx context.Context, t Tick) SplitTry {
 
 func (c *Claimer) beginTry(ctx context.Context, t Tick, mode recordMode) SplitTry {
 	out, ttl := c.bid(ctx, t, time.Now().Add(t.TimeLeft(c.Now())), mode)
-	return SplitTry{Outcome: out, Decision: c.decide(t, out, ttl), claimer: c, tick: t, ttl: ttl}
+	d := c.decide(t, out, ttl)
+	return SplitTry{out, d, func() result { return c.act(ctx, t, out, ttl, d) }}
+}
+
+// RequestTry bids for the claim lock, as a try of ClaimRequest does.
+func (c *Claimer) RequestTry(ctx context.Context, req jobscript.Control, t Tick) SplitTry {
+	out, d := c.acquireForRequest(ctx, req, t, time.Time{})
+	step := ledger.StepUnproven
+	if out.Verdict == vote.Won && d.Verdict == ledger.RequestFree {
+		step = ledger.StepCommit
+	}
+	return SplitTry{out, ledger.Decision{Step: step}, func() result {
+		defer out.Abandon()
+		return c.startRequest(ctx, req, t, out, d)
+	}}
 }
 
 // Finish acts on the decision.
-func (s SplitTry) Finish(ctx context.Context) (*Grant, error) {
-	r := s.claimer.act(ctx, s.tick, s.Outcome, s.ttl, s.Decision)
+func (s SplitTry) Finish() (*Grant, error) {
+	r := s.finish()
 	return r.grant, r.err
 }
 

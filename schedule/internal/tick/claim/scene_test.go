@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,23 +14,26 @@ import (
 	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
 	"github.com/quorumlock/quorumlock/internal/testing/scenes"
+	"github.com/quorumlock/quorumlock/internal/testing/scenes/search"
 	"github.com/quorumlock/quorumlock/quorum/vote"
-	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/jobstore"
 	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
 )
 
-// TestScenes plays the files in testdata, whose README describes their lines.
+// TestScenes plays the files in testdata, whose README describes their lines. Scenes are not
+// played in parallel; see search.NewStage.
 func TestScenes(t *testing.T) {
-	t.Parallel()
-	scenes.Check(t, "testdata/*.txt", func(t *testing.T, script *scenes.Script) {
-		synctest.Test(t, func(t *testing.T) {
-			s := &scene{T: t, out: script}
-			for words := range script.Inputs() {
-				s.input(words)
-				time.Sleep(settleTime)
-			}
-		})
+	scenes.Check(t, "testdata/*.txt", playScene)
+}
+
+func playScene(t *testing.T, script *scenes.Script) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &scene{T: t, out: script}
+		for words := range script.Inputs() {
+			s.input(search.Wait(words))
+			time.Sleep(settleTime)
+		}
+		s.End()
 	})
 }
 
@@ -39,11 +43,14 @@ const settleTime = 20 * time.Millisecond
 // A scene has real claims, scans and scripts. Only the timers and the retries are the script's.
 type scene struct {
 	*testing.T
+	*search.Stage
 	out      *scenes.Script
-	nodes    *redlocktest.Quorum
+	options  []string // the words of the first line
 	replicas map[string]*replica
 	operator *replica // never cut off
 	pausedAt time.Time
+	rerun    atomic.Pointer[jobscript.Control] // the last request
+	starts   starts
 }
 
 // at returns a time on the first day of a bubble.
@@ -69,24 +76,23 @@ func (s *scene) input(words []string) {
 	}
 	switch actor := words[0]; {
 	case actor == "nodes":
-		s.begin(len(words[1]))
+		s.begin(words)
 	case actor == "pause" || actor == "resume":
 		s.setPause(words)
-	case s.replicas[actor] != nil:
-		s.replicas[actor].input(words[1], words[2:])
-	default:
-		s.fail(s.nodes.Node(int(actor[0]-'A')), words[1:])
+	case actor == "rerun":
+		s.requestRerun()
+	case !s.Fault(words):
+		s.Host(actor).Step(words[1:], s.replicas[actor].input)
+	case words[1] == "restarts": // the operator's request starts the quarantine at once
+		time.Sleep(settleTime)
+		s.operator.client.Nodes(s.Context())
+		s.printRecords()
 	}
 }
 
-// begin starts the nodes and the replicas. Each node answers a little later than the one before, so
-// that the order of the replies is fixed.
-func (s *scene) begin(nodes int) {
-	s.sleepUntil("02:58:00")
-	s.nodes = redlocktest.Start(s.T, nodes)
-	for i, node := range s.nodes.Nodes() {
-		node.Delay(time.Duration(i+1) * time.Millisecond)
-	}
+// begin starts the nodes and the replicas.
+func (s *scene) begin(words []string) {
+	s.Stage, s.options = search.NewStage(s.T, words[1]), words
 	s.sleepUntil("02:59:30")
 	s.operator = s.newReplica("operator")
 	s.replicas = map[string]*replica{}
@@ -96,22 +102,15 @@ func (s *scene) begin(nodes int) {
 	s.sleepUntil("03:00:00")
 }
 
-// fail stops or restarts a node. The operator's request starts the quarantine at once.
-func (s *scene) fail(node *redlocktest.Node, how []string) {
-	node.Stop()
-	time.Sleep(settleTime)
-	switch strings.Join(how, " ") {
-	case "stops":
-		return
-	case "restarts":
-		node.Start()
-	case "restarts empty":
-		node.StartEmpty()
-	default:
-		s.Fatalf("unknown input %q", how)
-	}
-	s.operator.client.Nodes(s.Context())
-	s.printRecords()
+// requestRerun asks for a rerun of the tick that was due last, whatever its history shows.
+func (s *scene) requestRerun() {
+	now := time.Now()
+	tick := now.Truncate(time.Minute)
+	history, _, _ := s.operator.claimer.Access.Store.ReadTicks(s.Context(), job, 1, tick.UnixMilli())
+	last, _ := history.TickAt(tick)
+	s.rerun.Store(&jobscript.Control{Kind: jobscript.ControlRerun, Job: job, At: tick.UnixMilli(),
+		Version: now.UnixMicro(), Expires: now.Add(time.Minute).UnixMilli(),
+		Attempt: last.Attempt + 1, Replaces: last.Token})
 }
 
 func (s *scene) setPause(words []string) {
@@ -132,7 +131,7 @@ func (s *scene) printRecords() {
 	time.Sleep(settleTime)
 	tick := time.Now().Truncate(time.Minute)
 	var all []string
-	for i := range s.nodes.Nodes() {
+	for i := range s.Nodes {
 		peeks, err := s.operator.claimer.Access.Store.Peek(s.Context(), i,
 			[]jobstore.TickID{{Job: job, At: tick.UnixMilli()}}, false)
 		text := "down"
@@ -151,8 +150,8 @@ func describeRecord(owner, state string) string {
 	if owner == "" {
 		return "no record"
 	}
-	kinds := map[string]string{jobscript.StateOnce: "record", jobscript.StateSkip: "skip",
-		jobscript.StatePause: "pause", jobscript.StateMiss: "miss"}
+	kinds := map[string]string{jobscript.StateOnce: "record", jobscript.StateRun: "record",
+		jobscript.StateSkip: "skip", jobscript.StatePause: "pause", jobscript.StateMiss: "miss"}
 	return kinds[state] + " of " + vote.Identity(owner)
 }
 
@@ -167,7 +166,7 @@ func describeReads(try claim.SplitTry) string {
 			text = "grants, " + describeRecord(r.Owner, r.State)
 		case r.Answered:
 			text = "refuses, " + describeRecord(r.Owner, r.State)
-		case failed:
+		case failed, try.Verdict == vote.NoQuorum && try.Early == 0: // nodes can time out together
 			text = "no vote"
 		}
 		if r.Answered && !r.Knows {

@@ -11,6 +11,9 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
+	"github.com/quorumlock/quorumlock/internal/sealed"
+	"github.com/quorumlock/quorumlock/internal/sealed/wiring"
+	"github.com/quorumlock/quorumlock/internal/testing/scenes/search"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/calendar/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/nodes/backend"
@@ -24,25 +27,33 @@ const job = "report"
 type replica struct {
 	scene   *scene
 	name    string
+	host    *search.Host
 	client  *redlock.Client
 	claimer *claim.Claimer
 	scanned *recovery.Job
 
-	try     claim.SplitTry // the last one
-	run     *claim.Grant   // the last one
-	dying   bool           // it dies before it gets to the run lock
-	reports []string       // of the scan in progress
+	try     claim.SplitTry     // the last one
+	serves  *jobscript.Control // the request of that try, or nil
+	run     *claim.Grant       // the last one
+	dying   bool               // it dies before it gets to the run lock
+	reports []string           // of the scan in progress
 }
 
 func (s *scene) newReplica(name string) *replica {
-	r := &replica{scene: s, name: name, client: must(s.nodes.Client(
-		redlock.Config{Identity: name, Logger: slog.New(slog.DiscardHandler)}))}
+	r := &replica{scene: s, name: name, host: s.Host(name)}
+	config := redlock.Config{Identity: name, Logger: slog.New(slog.DiscardHandler)}
+	r.client = must(redlock.New(wiring.On(config, r.host.Nodes, r.host)))
+	s.Cleanup(func() {
+		_ = r.client.Close() // a release may fail on a stopped node
+		sealed.Open(r.client).Exit()
+	})
 	access := backend.Open(r.client)
 	r.claimer = &claim.Claimer{Job: job, Replica: &claim.Replica{Access: &access, Now: time.Now,
 		Window: claim.NewWindow(access.NodeTimeout)}}
+	r.claimer.AllowOverlap = slices.Contains(s.options, "overlap")
 	r.claimer.BeforeRunLock(func() error {
 		if r.dying {
-			r.reach("-")
+			r.host.Reach("-")
 			return redlock.ErrClosed
 		}
 		return nil
@@ -51,10 +62,13 @@ func (s *scene) newReplica(name string) *replica {
 	scanner := recovery.NewScanner(recovery.Config{Access: access, Logger: access.Logger,
 		Clock: backend.NewNodeClock(access)})
 	scanner.SetStart(access.Clock.Now())
-	r.scanned = scanner.Adopt(&recovery.Job{Host: r, Claimer: r.claimer, Spec: &sp,
+	r.scanned = &recovery.Job{Host: r, Claimer: r.claimer, Spec: &sp,
 		Added: access.Clock.Now(), Ticks: claim.Template{Recorder: claim.NewRecorder(access.Store, job,
-			sp.Description(), claim.DefaultHistory, time.Minute, spec.MaxDefaultGrace)}})
-	r.scanned.Announce()
+			sp.Description(), claim.DefaultHistory, time.Minute, spec.MaxDefaultGrace)}}
+	if slices.Contains(s.options, "catch-up") {
+		r.scanned.CatchUp, r.scanned.Gate = recovery.CatchUp{Last: 3, Within: time.Hour}, r
+	}
+	scanner.Adopt(r.scanned).Announce()
 	time.Sleep(settleTime)
 	return r
 }
@@ -66,16 +80,11 @@ func (r *replica) input(verb string, args []string) {
 	case "commits":
 		r.commit(args)
 	case "finishes":
-		r.run.RecordResult(jobscript.OutcomeOK, r.run.At, time.Since(r.run.At), nil)
-		r.run.AwaitResult()
-		_ = r.run.Lock.Unlock(r.scene.Context())
-		r.scene.printRecords()
+		r.finish()
 	case "releases":
 		r.try.Abandon()
-	case "reaches":
-		r.reach(args[0])
 	case "dies":
-		r.reach("-")
+		r.host.Reach("-")
 	case "scans":
 		r.scan()
 	default:
@@ -83,23 +92,37 @@ func (r *replica) input(verb string, args []string) {
 	}
 }
 
-// reach cuts the replica off from all nodes but the named ones.
-func (r *replica) reach(names string) {
-	for i, node := range r.scene.nodes.Nodes() {
-		if strings.ContainsRune(names, rune('A'+i)) {
-			node.Heal(r.client)
-		} else {
-			node.Cut(r.client)
-		}
+func (r *replica) finish() {
+	if r.run == nil {
+		r.scene.print("MISTAKE: %s has no run", r.name)
+		return
 	}
+	r.run.RecordResult(jobscript.OutcomeOK, r.run.At, time.Since(r.run.At), nil)
+	r.run.AwaitResult()
+	if r.run.Lock != nil {
+		_ = r.run.Lock.Unlock(r.scene.Context())
+	}
+	r.run = nil
+	r.scene.printRecords()
 }
 
 // claim claims the tick that was due last, or the next one if that is due within a second.
 func (r *replica) claim(args []string) {
 	s := r.scene
 	due := time.Now().Add(time.Second).Truncate(time.Minute)
+	if slices.Contains(args, "early") {
+		due = due.Add(time.Minute)
+	}
 	tick := r.scanned.Ticks.Tick(due, due.Add(time.Minute))
-	if slices.Contains(args, "again") {
+	r.serves = nil
+	if slices.Contains(args, "rerun") {
+		if s.rerun.Load() == nil {
+			s.requestRerun()
+		}
+		r.serves = s.rerun.Load()
+		tick = r.scanned.Ticks.RequestTick(*r.serves, 0)
+		r.try = r.claimer.RequestTry(s.Context(), *r.serves, tick)
+	} else if slices.Contains(args, "again") {
 		r.try = r.claimer.LaterTry(s.Context(), tick)
 	} else {
 		r.try = r.claimer.FirstTry(s.Context(), tick)
@@ -109,27 +132,28 @@ func (r *replica) claim(args []string) {
 	if r.try.Decision.Step == ledger.StepCommit {
 		return
 	}
-	if g, _ := r.try.Finish(s.Context()); g != nil {
-		s.print("MISTAKE: %s starts the run", r.name)
+	if g, _ := r.try.Finish(); g != nil {
+		r.StartRun(g)
 	}
 }
 
 func (r *replica) commit(args []string) {
 	s := r.scene
-	if r.try.Decision.Step != ledger.StepCommit {
+	if r.try.Hold == nil || r.try.Decision.Step != ledger.StepCommit {
 		s.print("MISTAKE: %s has not found the tick free", r.name)
+		return
 	}
 	if i := slices.Index(args, "on"); i >= 0 {
-		r.reach(strings.TrimSuffix(args[i+1], ","))
+		r.host.Reach(strings.TrimSuffix(args[i+1], ","))
 	}
 	r.dying = slices.Contains(args, "dies")
-	g, err := r.try.Finish(s.Context())
+	g, err := r.try.Finish()
+	r.try = claim.SplitTry{} // a try commits only once
 	switch {
 	case r.dying:
-		r.reach("-")
+		r.host.Reach("-")
 	case err == nil:
-		r.run = g
-		s.print("%s STARTS THE RUN", r.name)
+		r.StartRun(g)
 	default:
 		s.print("%s does not start: %s", r.name, describeFailure(err))
 	}
@@ -156,7 +180,14 @@ func (r *replica) Report(report *recovery.Report) {
 	r.reports = append(r.reports, "report: "+report.First.UTC().Format("15:04")+" "+verdict)
 }
 
-func (r *replica) StartRun(*claim.Grant)  { r.scene.print("MISTAKE: a scan starts a run") }
+func (r *replica) StartRun(g *claim.Grant) {
+	r.run = g
+	r.scene.print("%s STARTS THE RUN", r.name)
+	r.scene.starts.add(r.scene.out, g, r.serves)
+}
+
+func (*replica) Reserve() func()          { return func() {} }
+func (*replica) Admits() bool             { return true }
 func (*replica) Removed() bool            { return false }
 func (*replica) Running() bool            { return false }
 func (*replica) BeginClaim() bool         { return true }

@@ -1,0 +1,76 @@
+package claim_test
+
+import (
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
+	"github.com/quorumlock/quorumlock/internal/testing/scenes"
+	"github.com/quorumlock/quorumlock/internal/testing/scenes/search"
+	"github.com/quorumlock/quorumlock/schedule/internal/tick/claim"
+)
+
+var (
+	claims   = search.Step{Input: "claims{| again| again}", Sends: "claim"}
+	early    = search.Step{Input: "claims {early|again}", Sends: "claim"}
+	reruns   = search.Step{Input: "claims the rerun", Sends: "claim"}
+	commits  = search.Step{Input: "commits", Sends: "{commit|commit|commit|release}"}
+	finishes = search.Step{Input: "{finishes|dies}", Sends: "{result|release}"}
+	scans    = search.Step{Input: "scans", Sends: "{claim|ticks|commit|commit}"}
+
+	player = search.Player{
+		Play:  playScene,
+		Start: "nodes ABC with catch-up{| and overlap| and overlap| and overlap}\n",
+		End: "z reaches {AB|AC|BC|ABC|ABC}\n" +
+			"+{2s|11s|11s|60s} z claims {again|again|the rerun}\nz commits\n",
+		Turns: [][]search.Step{{claims, commits}, {claims, commits}, {claims, commits, finishes},
+			{early, commits}, {reruns, commits}, {reruns, commits, finishes}, {scans}},
+		Waits: []string{"0.5s", "1.1s", "2s", "11s", "11s", "{11s|35s}", "{11s|60s}"},
+		Other: []string{"rerun"},
+	}
+)
+
+func TestDrawnScenesAreSafe(t *testing.T) {
+	player.Draw(t, long.Size[uint64](500, 30))
+}
+
+func TestDrawnScenesReplay(t *testing.T) {
+	player.Replay(t, long.Size[uint64](50, 5))
+}
+
+func TestEachSceneOfTwoClaimsAndOneLossIsSafe(t *testing.T) {
+	long.Test(t)
+	player.Enumerate(t, `nodes ABC with overlap
+x claims
+x commits on {A|AB|ABC}
+{A|C|AB|AC} {restarts empty|is flushed|loads its snapshot|gets x's last commit}
+y reaches {AB|AC|BC|ABC}
+y claims
+{+2s|+11s} y claims again
+y commits
+`)
+}
+
+// starts checks that a tick starts again only as a rerun, and only once for each request.
+type starts struct {
+	mu       sync.Mutex
+	ticks    []time.Time
+	requests []*jobscript.Control
+}
+
+func (s *starts) add(out *scenes.Script, g *claim.Grant, request *jobscript.Control) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if g.Rerun {
+		if slices.Contains(s.requests, request) {
+			out.Unsafe("one request has started two runs")
+		}
+		s.requests = append(s.requests, request)
+	} else if slices.ContainsFunc(s.ticks, g.At.Equal) {
+		out.Unsafe("the tick of %s has started twice", g.At.Format("15:04"))
+	}
+	s.ticks = append(s.ticks, g.At)
+}
