@@ -77,7 +77,7 @@ var connectionCases = []remedyCase{
 		says: "If the server requires TLS", advice: "TLS"},
 	{name: "only the client uses TLS", onlyAtStart: true, timesOut: true,
 		fault: func(s *scene) { s.settings.tls = &tls.Config{} }, remedy: (*scene).useServersTLS,
-		says: "does not use TLS", advice: "does not use TLS", also: "check its address"},
+		says: lacksTLS, advice: lacksTLS, also: "check its address"},
 	{name: "TLS at a port for HTTP", onlyAtStart: true,
 		fault:  steps(behindHAProxy("mode http"), func(s *scene) { s.settings.tls = &tls.Config{} }),
 		remedy: func(s *scene) { s.use(s.server) }, says: "check the port", advice: "check the port"},
@@ -426,3 +426,7 @@ func TestACommandThatScriptsMayNotUseIsExplained(t *testing.T) {
 		})
 	}
 }
+
+// lacksTLS matches the advice for a server without TLS. Most servers wait for the rest of a command
+// when a handshake begins. Valkey 9.2 answers with an error, which gives the second text.
+const lacksTLS = "does not use TLS|only if the server has TLS"
