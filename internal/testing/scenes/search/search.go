@@ -8,6 +8,7 @@
 package search
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -34,7 +35,8 @@ func (p Player) Draw(t *testing.T, usual uint64) {
 	first, count := seeded.Range(t, usual)
 	for seed := first; seed < first+count; seed++ {
 		if moves := p.draw(seed); p.play(t, moves).IsUnsafe() {
-			t.Fatalf("seed %d is unsafe:\n%s", seed, p.shortStory(t, moves))
+			p.printStory(t, moves)
+			t.Fatalf("the scene of seed %d is unsafe", seed)
 		}
 	}
 }
@@ -57,7 +59,8 @@ func (p Player) Enumerate(t *testing.T, scene string) {
 			p.Enumerate(t, before+choice+after)
 		}
 	} else if moves := slices.Collect(strings.Lines(scene)); p.play(t, moves).IsUnsafe() {
-		t.Fatalf("a scene is unsafe:\n%s", p.shortStory(t, moves))
+		p.printStory(t, moves)
+		t.Fatal("a scene is unsafe")
 	}
 }
 
@@ -68,12 +71,13 @@ func (p Player) play(t *testing.T, moves []string) *scenes.Script {
 	return script
 }
 
-func (p Player) shortStory(t *testing.T, moves []string) string {
+// printStory prints a failure as a short scene. The log of t would indent it, like output.
+func (p Player) printStory(t *testing.T, moves []string) {
 	fails := func(moves []string) bool {
 		endsInWait := !strings.HasSuffix(moves[len(moves)-1], "\n")
 		return !endsInWait && p.play(t, moves).IsUnsafe()
 	}
-	return p.play(t, shrink(moves, fails)).Played()
+	fmt.Print(p.play(t, shrink(moves, fails)).Played())
 }
 
 // shrink leaves out moves until the failure needs each one and each pair. The first move stays.
