@@ -2,9 +2,12 @@
 // holds a table of checks. Each check explores every run of a small model of the protocol, within
 // bounds: all message orders, all crashes and all restarts.
 //
+// The models do not run the product's code. A rule needs no switch here if the search on the real
+// code (internal/testing/scenes/search) catches its removal.
+//
 // There are ten models, each for one guarantee:
 //
-//	exclusion   there are never two valid holders
+//	exclusion   a repair on a restarted node gives no second holder
 //	fencing     each holder gets a larger fencing token than the previous holder
 //	guard       a node that lost a lock does not vote for another client while the lock may be valid
 //	late        a tick whose Grace has passed is run or reported, once
@@ -15,7 +18,7 @@
 //	tick        a tick runs at most once, and it does run if it certainly has not run yet
 //	vote        contention ends with one winner, never two
 //
-// Each model has a struct Rules with one switch for each rule of the protocol. A row of the table
+// Each model has a struct Rules with one switch for each of its rules. A row of the table
 // names a model, its rules, its bounds and the expected outcome. The outcome is one of:
 //
 //   - The guarantee holds, in a given number of states.
@@ -67,11 +70,6 @@
 //     replica with a majority of commits must then check that its claim is still valid before it
 //     runs the tick. Otherwise two replicas can run the same tick with no fault other than slow
 //     messages.
-//   - tick: a node whose dataset is newer than the tick grants the claim but does not count as
-//     read. Refusing the claim is also safe, and has its own row.
-//   - tick: voting only after the scheduled time (T4) is needed for safety, not only for progress.
-//     A node can lose the record of an early run and restart before the scheduled time, so that its
-//     dataset appears complete.
 //   - guard: the clock must run until 11 to show that a quarantine of MaxTTL plus the lag is safe
 //     for a pair of servers. Within a bound of 9, client B cannot get a grant.
 //   - replicas: when the number of servers falls, the ticks of the pause must not be caught up. The

@@ -43,16 +43,10 @@ func fencingCounters() []Row {
 	repairsWithToken := repairs
 	repairsWithToken.RepairWithToken = true
 
-	noIncrement := func(r *fencing.Rules) { r.GrantIncrements = false }
-	noRaise := func(r *fencing.Rules) { r.RaiseFirst = false }
 	keyGone := func(r *fencing.Rules) { r.RaiseOwnKey = false }
 	return []Row{
 		fencingRow("duplicate", "F1", duplicate, holds(94_484)),
-		fencingRow("duplicate/a grant does not increment the counter", "F1",
-			fencingWith(duplicate, noIncrement), breaks(tokenFalls, 17_440)),
 		fencingRow("three clients", "", three, holds(891_331)),
-		fencingRow("three clients/no raise", "",
-			fencingWith(three, noRaise), breaks(tokenFalls, 195_622)),
 		fencingRow("three clients/raise where the key is gone", "",
 			fencingWith(three, keyGone), breaks(tokenFalls, 649_550)),
 		fencingRow("repairs", "F3", repairs, holds(186_872)),
@@ -66,28 +60,16 @@ func fencingRestarts() []Row {
 		Rules: fencing.Sound(), Attempts: 2, Behind: 1, Ahead: 2,
 		FirstTime: 2, LastTime: 4, MaxTTL: 2, Restarts: 1,
 	}
-	// In the smallest check, clocks are correct or behind, so the clamp has no effect.
-	small := restart
-	small.Ahead, small.MaxTTL, small.LastTime = 0, 1, 3
 	repairs := restart
 	repairs.Ahead, repairs.Repairs, repairs.Lapses = 0, true, 1
 	repairsWithToken := repairs
 	repairsWithToken.RepairWithToken = true
 
 	noClamp := func(r *fencing.Rules) { r.Clamp = false }
-	noFloor := func(r *fencing.Rules) { r.Floor = false }
-	neither := func(r *fencing.Rules) { r.Clamp, r.Floor = false, false }
 	return []Row{
 		fencingRow("restart", "F2", restart, holds(965_244)),
 		fencingRow("restart/no clamp", "F2",
 			fencingWith(restart, noClamp), breaks(tokenFalls, 468_535)),
-		fencingRow("restart/no floor", "F2",
-			fencingWith(restart, noFloor), breaks(tokenFalls, 578_201)),
-		fencingRow("restart/no clamp, no floor", "F2",
-			fencingWith(restart, neither), breaks(tokenFalls, 425_070)),
-		fencingRow("restart, small", "F2", small, holds(90_724)),
-		fencingRow("restart, small/no floor", "F2",
-			fencingWith(small, noFloor), breaks(tokenFalls, 44_562)),
 		fencingRow("restart, repairs", "F2 F3", repairs, holds(1_048_145)),
 		fencingRow("restart, repairs with the token", "F2 F3", repairsWithToken, holds(946_216)),
 	}

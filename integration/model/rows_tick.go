@@ -10,7 +10,7 @@ import (
 const runsTwice = "T1 runs twice"
 
 func tickRows() []Row {
-	return slices.Concat(tickClaims(), tickRestarts(), tickProgress())
+	return slices.Concat(tickClaims(), tickProgress())
 }
 
 func tickRow(name, label string, c tick.Config, w Want) Row {
@@ -48,14 +48,11 @@ func tickClaims() []Row {
 	two := tickTwo()
 	late := func(c *tick.Config) { c.LateGrants = true }
 
-	firstCommit := func(r *tick.Rules) { r.CommitFirst = false }
 	withoutKey := func(r *tick.Rules) { r.CommitOwnsKey = false }
 	refusals := func(r *tick.Rules) { r.ReadNeedsGrant = false }
 	anyTime := func(r *tick.Rules) { r.RunWhileValid = false }
 	return []Row{
 		tickRow("two replicas", "R1", two, holds(17_743)),
-		tickRow("two replicas/one commit is enough", "",
-			tickWith(two, firstCommit), breaks(runsTwice, 8_132)),
 		tickRow("two replicas/commit without the key", "",
 			tickWith(two, withoutKey), breaks(runsTwice, 9_410)),
 		tickRow("two replicas/refusal counts as read", "R1",
@@ -70,36 +67,6 @@ func tickClaims() []Row {
 			tickWith(tickTwo(late), anyTime), breaks(runsTwice, 51_997)),
 		tickRow("late grants, crash", "", tickTwo(late, tickCrash), holds(126_880)),
 		tickRow("late grants, restart", "", tickTwo(late, tickRestart), holds(415_848)),
-	}
-}
-
-func tickRestarts() []Row {
-	restart := tickTwo(tickRestart)
-	restarts2 := tickTwo(tickRestart, tickRestart)
-	inTurn := tickTwo(tickRestart, tickInTurn)
-	// The run starts before the scheduled time.
-	early, earlyInTurn := restart, inTurn
-	early.Early, earlyInTurn.Early = true, true
-
-	trusted := func(r *tick.Rules) { r.NewDataset = tick.Trusted }
-	noVote := func(r *tick.Rules) { r.NewDataset = tick.NoVote }
-	votesEarly := func(r *tick.Rules) { r.NotBeforeDue = false }
-	return []Row{
-		tickRow("in turn, restart", "T1", inTurn, holds(27_060)),
-		tickRow("in turn, restart/restarted nodes count as read", "T1",
-			tickWith(inTurn, trusted), breaks(runsTwice, 18_564)),
-		tickRow("restart/restarted nodes count as read", "T1",
-			tickWith(restart, trusted), breaks(runsTwice, 94_945)),
-		tickRow("restart/restarted nodes count as read, no ballot", "T1",
-			tickWith(restart, trusted, tickBallotOff), breaks(runsTwice, 128_299)),
-		tickRow("two restarts", "T1", restarts2, holds(579_382)),
-		tickRow("two restarts/no vote", "T1", tickWith(restarts2, noVote), holds(372_802)),
-
-		tickRow("early, restart", "T4", early, holds(168_275)),
-		tickRow("early, restart/votes before the scheduled time", "T4",
-			tickWith(early, votesEarly), breaks(runsTwice, 220_237)),
-		tickRow("early, in turn, restart/votes before the scheduled time", "T4",
-			tickWith(earlyInTurn, votesEarly), breaks(runsTwice, 41_410)),
 	}
 }
 

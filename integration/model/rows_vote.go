@@ -34,7 +34,6 @@ func voteDead(c *vote.Config)  { c.DeadNodes++ }
 func voteRetry(c *vote.Config) { c.Retry = true }
 
 func voteFaultless() []Row {
-	half := func(c *vote.Config) { c.Rules.Majority = false }
 	allYield := func(c *vote.Config) { c.Rules.LeaderStays = false }
 	tiesYield := func(c *vote.Config) { c.Rules.BreakTies = false }
 	stays := func(c *vote.Config) { c.Rules.Reevaluate = false }
@@ -44,8 +43,6 @@ func voteFaultless() []Row {
 		voteRow("3 nodes, 3 contenders", "V1", votes(3, 3), holds(4_735)),
 		voteRow("5 nodes, 3 contenders", "V1", votes(5, 3), holds(84_598)),
 		voteRow("5 nodes, 3 contenders, dead node", "V1", votes(5, 3, voteDead), holds(70_174)),
-		voteRow("3 nodes, 2 contenders/half is enough", "",
-			votes(3, 2, half), breaks("two winners", 50)),
 		voteRow("3 nodes, 3 contenders/all yield", "V1",
 			votes(3, 3, allYield), stuck(6_574, 704, 1)),
 		voteRow("3 nodes, 3 contenders/ties yield", "V1",

@@ -6,10 +6,9 @@
 // Drift is not modeled. A message to a node may arrive at any later time and
 // in any order. Nodes may restart, empty or from a snapshot.
 //
-// The model checks the elementary rules (majority, owner token, validity counted from the first
-// request, restart guard) and these rules:
+// The search on the real code (internal/testing/scenes/search) has the elementary rules, such as
+// the majority and the restart guard. This model covers a race that the search does not reach: a
+// rival's bid stays open while a node restarts and the holder repairs its key there. Its rule is:
 //
 //   - P1: a repair is subject to the same checks as an acquire.
-//   - P2: every attempt has a fresh owner token.
-//   - P4: an extend never shortens a key.
 package exclusion

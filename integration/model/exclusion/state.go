@@ -58,18 +58,11 @@ type attempt struct {
 type model struct {
 	Config
 	attempts int
-	quorum   int
 	names    [maxAttempts]string
 }
 
 func newModel(c Config) *model {
-	if c.ExtendTTL == 0 {
-		c.ExtendTTL = c.TTL
-	}
-	m := &model{Config: c, attempts: len(c.Attempts), quorum: nodes/2 + 1}
-	if !c.Rules.Majority {
-		m.quorum = nodes / 2
-	}
+	m := &model{Config: c, attempts: len(c.Attempts)}
 	for k := range m.attempts {
 		m.names[k] = c.Attempts[k : k+1]
 		if k > 0 && c.Attempts[k] == c.Attempts[k-1] {
@@ -87,7 +80,7 @@ func (m *model) Initial() []State {
 	}
 	s.attempts[0] = attempt{phase: holding, validUntil: m.TTL}
 	var initial []State
-	for n := m.quorum; n <= nodes; n++ {
+	for n := quorum; n <= nodes; n++ {
 		t := s
 		for i := range n {
 			t.nodes[i].owner, t.nodes[i].until = m.token(0), m.TTL
@@ -112,12 +105,7 @@ func (m *model) Violation(s State) string {
 }
 
 // token returns the owner token of an attempt.
-func (m *model) token(k int) token {
-	if !m.Rules.FreshToken {
-		return token(m.Attempts[k]-'A') + 1
-	}
-	return token(k) + 1
-}
+func (m *model) token(k int) token { return token(k) + 1 }
 
 // Settle expires rounds, validities and keys, and clears replies that no client counts any more.
 func (m *model) Settle(s *State) {

@@ -30,7 +30,7 @@ func (m *model) clientSteps(s State, k int, steps *search.Steps[State]) {
 			m.start(s, k, steps)
 		}
 	case asking:
-		m.winOrGiveUp(s, k, steps)
+		m.win(s, k, steps)
 	case holding:
 		m.extendSteps(s, k, steps)
 		if m.Unlocks {
@@ -57,24 +57,18 @@ func (m *model) start(s State, k int, steps *search.Steps[State]) {
 	steps.Add(s, "%s starts a round", m.names[k])
 }
 
-func (m *model) winOrGiveUp(s State, k int, steps *search.Steps[State]) {
+func (m *model) win(s State, k int, steps *search.Steps[State]) {
 	votes := 0
 	for i := range s.nodes {
 		if s.nodes[i].voteFor.Has(k) {
 			votes++
 		}
 	}
-	if votes >= m.quorum {
+	if votes >= quorum {
 		t := s
 		from := s.attempts[k].startedAt
-		if !m.Rules.FromFirstByte {
-			from = s.now
-		}
 		t.attempts[k] = attempt{phase: holding, validUntil: from + m.TTL}
 		steps.Add(t, "%s WINS, valid until %d", m.names[k], from+m.TTL)
-	}
-	if m.GivesUp {
-		steps.Add(s.ended(k), "%s gives up, sends releases", m.names[k])
 	}
 }
 
@@ -99,10 +93,10 @@ func (m *model) extendSteps(s State, k int, steps *search.Steps[State]) {
 			extended++
 		}
 	}
-	if extended < m.quorum {
+	if extended < quorum {
 		return
 	}
-	a.validUntil = max(a.validUntil, a.extendSince+m.ExtendTTL)
+	a.validUntil = max(a.validUntil, a.extendSince+m.TTL)
 	a.extending, a.extendSince = false, 0
 	for i := range s.nodes {
 		if !s.nodes[i].extendedFor.Has(k) {
@@ -135,7 +129,7 @@ func (m *model) handleAcquire(s State, k, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
 	n.acquire.Remove(k)
 	granted := n.owner == m.token(k) // a retry after a lost reply
-	if n.owner == 0 && (n.quarantineEnd == 0 || !m.Rules.Guard) {
+	if n.owner == 0 && n.quarantineEnd == 0 {
 		granted = true
 	}
 	if granted {
@@ -172,13 +166,9 @@ func (m *model) handleExtend(s State, k, i int, steps *search.Steps[State]) {
 	n.extend.Remove(k)
 	own := n.owner == m.token(k)
 	if own {
-		until := s.now + m.ExtendTTL
-		if m.Rules.ExtendNeverShortens {
-			until = max(until, n.until)
-		}
-		n.until = until
+		n.until = s.now + m.TTL
 	}
-	if s.attempts[k].extending && (own || !m.Rules.ExtendOwnKey) {
+	if s.attempts[k].extending && own {
 		n.extendedFor.Add(k)
 	}
 	steps.Add(s, "node %d extends %s: %t", i+1, m.names[k], own)
@@ -198,7 +188,7 @@ func (m *model) handleRepair(s State, k, i int, steps *search.Steps[State]) {
 func (m *model) handleRelease(s State, k, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
 	n.release.Remove(k)
-	released := n.owner == m.token(k) || !m.Rules.ReleaseOwnKey
+	released := n.owner == m.token(k)
 	if released {
 		n.owner, n.until = 0, 0
 	}

@@ -10,16 +10,8 @@ const (
 
 // Rules has a switch for each rule of the protocol. Labels such as F1 refer to the package comment.
 type Rules struct {
-	// GrantIncrements: every new grant increases the fencing counter (F1).
-	GrantIncrements bool
 	// Clamp: a proposal is capped at the node's time plus half of MaxTTL (F2).
 	Clamp bool
-	// Floor: after a data loss, the fencing counter starts at the time when the quarantine ends
-	// (F2).
-	Floor bool
-	// RaiseFirst: a token is a number that a majority returned or was raised to. Without this rule,
-	// the largest reply is the token, even if only one node returned it.
-	RaiseFirst bool
 	// RaiseOwnKey: a node accepts a raise only while it still has the attempt's key.
 	RaiseOwnKey bool
 	// ForgetRaises: a node that deletes its counter raises its floor above it (F4).
@@ -31,13 +23,10 @@ type Rules struct {
 // Sound returns the protocol with all rules enabled.
 func Sound() Rules {
 	return Rules{
-		GrantIncrements: true,
-		Clamp:           true,
-		Floor:           true,
-		RaiseFirst:      true,
-		RaiseOwnKey:     true,
-		ForgetRaises:    true,
-		ForgetOnlyPast:  true,
+		Clamp:          true,
+		RaiseOwnKey:    true,
+		ForgetRaises:   true,
+		ForgetOnlyPast: true,
 	}
 }
 

@@ -7,7 +7,9 @@
 // any moment, so the model needs no clock for holding and releasing. It assumes that a node that
 // lost its data does not vote until the locks it lost have ended; package exclusion checks that.
 //
-// The model checks the raise and these rules:
+// The search on the real code (internal/testing/scenes/search) shows that the raise, F1 and the
+// floor are needed. This model adds the cap, a raise that arrives after its key has gone, and
+// deleted counters. It has these rules:
 //
 //   - F1: every grant increases the counter.
 //   - F2: a proposal is capped by the node's time, and a node that lost its counter starts above

@@ -71,7 +71,7 @@ func (m *model) decide(s State, k int, steps *search.Steps[State]) {
 	}
 	a := &s.attempts[k]
 	agreed := s.count(func(n *node) bool { return n.agrees.Has(k) }) >= quorum
-	if agreed || !m.Rules.RaiseFirst {
+	if agreed {
 		m.win(s, k, a.number, steps)
 		return
 	}
@@ -158,12 +158,8 @@ func (m *model) grant(n *node, k int, proposal, now uint8) {
 	if m.Rules.Clamp {
 		proposal = min(proposal, now+m.MaxTTL/2)
 	}
-	counter := n.counter
-	if m.Rules.GrantIncrements {
-		counter++
-	}
 	n.owner = owner(k)
-	n.counter = max(counter, proposal, n.floor)
+	n.counter = max(n.counter+1, proposal, n.floor)
 }
 
 // countVote gives attempt k the vote of node i, with the value of the node's counter.
@@ -249,9 +245,7 @@ func (m *model) endQuarantine(s State, i int, steps *search.Steps[State]) {
 		}
 	}
 	n.quarantined, n.since, n.lostGrants = false, 0, 0
-	if m.Rules.Floor {
-		n.floor = from
-	}
+	n.floor = from
 	steps.Add(s, "node %d votes again", i+1)
 }
 

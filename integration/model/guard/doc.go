@@ -12,6 +12,8 @@
 // new identity needs no quarantine: a restart under TrustAOF, and a change of the identity within
 // one process.
 //
+// The search on the real code covers only the restart and the flush of a single server.
+//
 // Its rows have the labels of these failures:
 //
 //   - G1: the script cache is taken as proof that a node did not restart.

@@ -11,9 +11,6 @@ const (
 
 // Rules has a switch for each rule of the protocol. Labels such as T2 refer to the package comment.
 type Rules struct {
-	// CommitFirst: a tick runs only after a majority has accepted the commit. Without this rule,
-	// one node is enough.
-	CommitFirst bool
 	// CommitOwnsKey: a node accepts a commit only from the owner of its claim key.
 	CommitOwnsKey bool
 	// Ballot: a replica that has proved that the tick has not run overwrites other replicas'
@@ -24,10 +21,6 @@ type Rules struct {
 	PerOwner bool
 	// ReadNeedsGrant: a node without a record counts as read only if it granted the claim (R1).
 	ReadNeedsGrant bool
-	// NewDataset selects how to treat a node whose dataset is newer than the tick (T1).
-	NewDataset DatasetPolicy
-	// NotBeforeDue: a node does not vote for a tick before its scheduled time (T4).
-	NotBeforeDue bool
 	// KeepRecords: a node keeps a record for each tick, not only for the newest (T5).
 	KeepRecords bool
 	// RunWhileValid: a replica with a majority of commits runs the tick only if its claim is still
@@ -39,26 +32,13 @@ type Rules struct {
 	OwnAttempts bool
 }
 
-// A DatasetPolicy is a way to treat a node whose dataset is newer than the claimed tick. Such a
-// node may have lost the tick's record.
-type DatasetPolicy uint8
-
-// The protocol uses NotRead. NoVote is also safe.
-const (
-	NotRead DatasetPolicy = iota // it votes and accepts commits, but does not count as read
-	NoVote                       // it refuses the claim
-	Trusted                      // it counts as read
-)
-
 // Sound returns the protocol with all rules enabled.
 func Sound() Rules {
 	return Rules{
-		CommitFirst:    true,
 		CommitOwnsKey:  true,
 		Ballot:         true,
 		PerOwner:       true,
 		ReadNeedsGrant: true,
-		NotBeforeDue:   true,
 		KeepRecords:    true,
 		RunWhileValid:  true,
 		OwnAttempts:    true,
@@ -71,10 +51,8 @@ type Config struct {
 	// Attempts names the replica of each claim. "AAB" means two consecutive claims by A and one by
 	// B.
 	Attempts string
-	// Ticks is the number of ticks. The model starts when the first tick is due or, with Early,
-	// before that.
+	// Ticks is the number of ticks. The model starts when the first tick is due.
 	Ticks uint8
-	Early bool
 	// InTurn lets a replica start only when the previous replica has finished or died.
 	InTurn bool
 	// LateGrants lets a claim's acquires arrive until its commit is decided, not only until the

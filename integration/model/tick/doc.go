@@ -6,13 +6,14 @@
 // replies are lost. A commit may arrive late, even after its replica has died. A claim may end at
 // any moment, so the only clock is the order of the ticks.
 //
-// The model checks these cases:
+// The search on the real code (internal/testing/scenes/search) has the rules for lost records,
+// early claims and the majority of a commit. It checks no progress, and seldom reaches the races in
+// which a claim and a commit overtake each other. So this model checks these cases:
 //
-//   - T1: a node loses its records.
 //   - T2: replicas die during a commit.
 //   - T3: a replica finds the records of its own earlier attempt.
-//   - T4: a replica claims a tick early.
 //   - T5: a newer record hides an older one.
 //   - R1: a node that refuses a claim does not count as read.
 //   - R2: records count per owner.
+//   - Late grants: a node grants a claim that is already being committed.
 package tick

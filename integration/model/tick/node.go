@@ -32,11 +32,10 @@ func (m *model) handleClaim(s State, k, i int, steps *search.Steps[State]) {
 	}
 	tick := s.attempts[k].tick
 	a := answer{kind: refused, record: m.recordFor(s, k, i)}
-	knows := tick > n.lostUpTo || m.Rules.NewDataset == Trusted
-	if n.owner == 0 && !n.quarantined && (knows || m.Rules.NewDataset != NoVote) {
+	if n.owner == 0 && !n.quarantined {
 		n.owner = idOf(k)
 		a.kind = granted
-		if !knows {
+		if tick <= n.lostUpTo {
 			a = answer{kind: grantedUnread}
 		}
 	}

@@ -32,7 +32,7 @@ func (m *model) shouldProgress(st search.Stuck[State]) bool {
 	unread := 0 // nodes that cannot be read
 	for i := range s.nodes {
 		n := &s.nodes[i]
-		if n.isDown || n.quarantined || (n.lostUpTo >= 1 && m.Rules.NewDataset != Trusted) {
+		if n.isDown || n.quarantined || n.lostUpTo >= 1 {
 			unread++
 			continue
 		}

@@ -63,15 +63,11 @@ func (m *model) mayStart(s State, k int) bool {
 }
 
 func (m *model) start(s State, k int, steps *search.Steps[State]) {
-	newest := s.now
-	if !m.Rules.NotBeforeDue {
-		newest = m.Ticks
-	}
 	s.claims.Add(k)
 	for i := range s.nodes {
 		s.nodes[i].answers[k] = answer{kind: asked}
 	}
-	for tick := uint8(1); tick <= newest; tick++ {
+	for tick := uint8(1); tick <= s.now; tick++ {
 		if m.follows(k) && s.attempts[k-1].phase == ran && s.attempts[k-1].tick == tick {
 			continue // this replica has already run that tick
 		}
@@ -147,18 +143,14 @@ func (m *model) finishCommit(s State, k int, steps *search.Steps[State]) {
 	rejected := s.count(func(n *node) bool { return n.rejected.Has(k) })
 	inFlight := s.count(func(n *node) bool { return n.commits.Has(k) })
 	valid := s.claims.Has(k)
-	need := quorum
-	if !m.Rules.CommitFirst {
-		need = 1
-	}
 	tick := s.attempts[k].tick
-	if committed >= need && (valid || !m.Rules.RunWhileValid) {
+	if committed >= quorum && (valid || !m.Rules.RunWhileValid) {
 		t := s
 		t.attempts[k].phase = ran
 		t.runs[tick]++
 		steps.Add(t, "%s RUNS T%d", m.names[k], tick)
 	}
-	if !valid || rejected >= quorum || (inFlight == 0 && committed < need) {
+	if !valid || rejected >= quorum || (inFlight == 0 && committed < quorum) {
 		s.attempts[k].phase = over
 		s.claims.Remove(k)
 		steps.Add(s, "%s could not commit T%d", m.names[k], tick)

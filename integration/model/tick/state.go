@@ -113,9 +113,6 @@ func (m *model) Initial() []State {
 		down:     m.Down,
 		losses:   m.Losses,
 	}
-	if m.Early {
-		s.now = 0
-	}
 	return []State{s}
 }
 

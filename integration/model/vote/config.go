@@ -9,9 +9,6 @@ const (
 
 // Rules has a switch for each rule of the protocol. Labels such as V2 refer to the package comment.
 type Rules struct {
-	// Majority: a contender wins with a majority of the nodes. Without this rule, half of the
-	// nodes, rounded down, are enough.
-	Majority bool
 	// LeaderStays: the contender with the most nodes keeps them and asks the other nodes again.
 	// Without this rule, every contender without a majority yields.
 	LeaderStays bool
@@ -30,7 +27,6 @@ type Rules struct {
 // Sound returns the protocol with all rules enabled.
 func Sound() Rules {
 	return Rules{
-		Majority:      true,
 		LeaderStays:   true,
 		BreakTies:     true,
 		Reevaluate:    true,

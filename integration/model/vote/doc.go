@@ -13,4 +13,6 @@
 //     reaches only one node (c).
 //   - V3: the votes for two attempts of another client are added up.
 //   - V4: two contenders both believe that they lead, and neither checks again.
+//
+// The search on the real code checks only that there are never two winners.
 package vote

@@ -70,9 +70,6 @@ func newModel(c Config) *model {
 	if c.Retry && c.Rules.FreshToken {
 		m.attempts *= 2
 	}
-	if !c.Rules.Majority {
-		m.majority = c.Nodes / 2
-	}
 	for k := range m.attempts {
 		m.names[k] = string(rune('A' + k%c.Contenders))
 		if k >= c.Contenders {

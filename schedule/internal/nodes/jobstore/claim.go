@@ -24,7 +24,8 @@ type Claim struct {
 	Deadline time.Time
 
 	// The tick's scheduled time in ms, and how long the nodes keep the job's tick records. A node
-	// votes only once its clock has reached the scheduled time.
+	// votes only once its clock has reached the scheduled time. Otherwise it could take the commit
+	// of 03:00 at 02:59:58, restart empty at 02:59:59, and seem to have lost nothing.
 	Tick      int64
 	Retention time.Duration
 	// YieldToRecord makes a node refuse the claim if it has another replica's record of the tick.
