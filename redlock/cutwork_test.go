@@ -274,6 +274,8 @@ func TestWhichCallsQueueAnew(t *testing.T) {
 			slices.Concat(cuts(4), ordinary, []visit{away, old(11_200), newer}), inOrder},
 		"an overlong cut does not explain four": {
 			slices.Concat(cuts(5), ordinary, []visit{away, old(11_200), newer}), overtaken},
+		"two overlong cuts explain five short ones": {slices.Concat(slices.Delete(cuts(9), 1, 3),
+			ordinary, []visit{away, old(11_600), newer}), inOrder},
 		"an overlong cut ends the overload": {[]visit{away, slight, {at: 20, work: 1},
 			{at: 30, until: 15_000, work: 9000}, {at: 40}, old(17_000), newer}, inOrder},
 	} {

@@ -141,9 +141,12 @@ func (w *cutWork) noteLateCall(since time.Time) {
 // calls of 5 ms and two that hang come each second, all with a deadline of 5 s. In that order, a
 // hanging call wins with 0.5 s left, and all quick calls finish. If cutWork gave each winner 2.5 s,
 // no hanging call would finish either, and most quick ones would run out of time behind them.
+//
+// Work that is merely long looks the same until one such call finishes. The order of arrival then
+// stays too, because trying a longer turn costs the quick calls that wait behind it.
 type hangingWork struct {
 	longest time.Duration // of the finished turns
-	doubt   int           // for how many more unfinished turns the last overlong one counts
+	doubt   int           // for how many more unfinished turns the overlong ones count
 	credit  int           // how many more unfinished turns the finished ones outweigh
 }
 
@@ -155,25 +158,27 @@ const (
 	// Each unfinished turn lowers the longest by longestFade. Suppose that one call takes 2 s at
 	// 03:00, and others hang from then on. None of their turns of 0.5 s would ever be overlong.
 	longestFade = 16
-	// An overlong turn counts for doubtTurns unfinished ones. Suppose that the other calls take
-	// 200 ms. Many hanging calls then win too late to outlast them, and look like an overload.
+	// Each overlong turn counts for doubtTurns unfinished ones. Suppose that the other calls take up
+	// to 500 ms. Most hanging calls then win too late to outlast them, and look like an overload.
 	doubtTurns = 4
-	// A finished turn outweighs creditPerTurn unfinished ones, up to maxCredit. Suppose that work of
-	// 5 ms takes a second from 03:00 on. All its cut turns are overlong, but more time would help,
-	// and the order of arrival no longer serves any call.
+	// A finished turn outweighs creditPerTurn unfinished ones. Suppose that all work of 5 ms takes a
+	// second from 03:00 on. Its cut turns are overlong, but more time would help, and the order of
+	// arrival no longer serves any call.
 	creditPerTurn = 3
-	maxCredit     = 16
+	// maxTurns limits both counts, so that an hour without an overload does not hide the next.
+	maxTurns = 16
 )
 
 func (h *hangingWork) learn(t turn) {
 	if t.isFinished() {
 		h.longest = max(h.longest, t.held)
-		h.credit = min(h.credit+creditPerTurn, maxCredit)
+		h.credit = min(h.credit+creditPerTurn, maxTurns)
 		return
 	}
-	h.doubt = max(h.doubt-1, 0)
 	if t.held > h.longest+h.longest/overlongMargin {
-		h.doubt = doubtTurns
+		h.doubt = min(h.doubt+doubtTurns, maxTurns)
+	} else {
+		h.doubt = max(h.doubt-1, 0)
 	}
 	h.longest -= h.longest / longestFade
 	h.credit = max(h.credit-1, 0)
