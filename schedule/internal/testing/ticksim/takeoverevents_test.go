@@ -25,9 +25,6 @@ type takeoverEvent struct {
 	cause func(*happening)
 }
 
-// silentMajority names an event whose cost applies only to the ticks that are due after its start.
-const silentMajority = "a majority is silent"
-
 // takeoverEvents has the common events twice. Their costs are those that users are promised.
 var takeoverEvents = []takeoverEvent{
 	{"a minority is silent", costsNothing, func(h *happening) { h.silence(h.minority, h.victims) }},
@@ -37,8 +34,8 @@ var takeoverEvents = []takeoverEvent{
 	{"the leader fails", costsDelay, func(h *happening) { h.fail(h.leader) }},
 	{"the leader fails", costsDelay, func(h *happening) { h.fail(h.leader) }},
 	{"the leader resigns", costsDelay, func(h *happening) { h.leader.resign() }},
-	{silentMajority, costsDelay, func(h *happening) { h.silence(h.majority, h.victims) }},
-	{silentMajority, costsDelay, func(h *happening) { h.silence(h.majority, h.victims) }},
+	{"a majority is silent", costsDelay, func(h *happening) { h.silence(h.majority, h.victims) }},
+	{"a majority is silent", costsDelay, func(h *happening) { h.silence(h.majority, h.victims) }},
 	{"a deploy", costsDelay, (*happening).deploy},
 	{"a deploy", costsDelay, (*happening).deploy},
 	{"a process without gocron leads", costsDelay, (*happening).deployWithoutGocron},

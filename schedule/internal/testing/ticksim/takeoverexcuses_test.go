@@ -51,11 +51,7 @@ func (c *takeoverChecker) excuseCost(tick gocronTick) string {
 	case c.wasQueuedOnStandby(tick), c.wasDroppedOnStandby(tick):
 		return "it was queued or dropped on a standby, behind a call that waited in vain"
 	case c.metFormerLeader(tick):
-		return "the standby had run the job's previous tick as the leader"
-	case c.metOwnRunUnderLimit(tick):
-		return "gocron has a limit, and the new leader's run of an earlier term still had a slot"
-	case c.wasRefusedBeforeSilence(tick):
-		return "most nodes fell silent after it was due on a standby, and before the leader ran it"
+		return "the new leader had led before, and its call could be for a tick of another leader"
 	}
 	return ""
 }
@@ -106,61 +102,26 @@ func (c *takeoverChecker) nextLeader(tick gocronTick) *gocronReplica {
 	return nil
 }
 
-// metFormerLeader reports whether the next leader has refused the tick as a standby, and its last
-// call for that job was a run in an earlier term. The call can then be for an old tick that has
-// waited behind that run.
+// metFormerLeader reports whether the next leader has refused the tick after a run in an earlier
+// term, with no call since then for the job of that run.
+//
+// Suppose that a replica starts a run at 03:01:03, and resigns. Its successor runs a job at
+// 03:01:17, and fails. The first replica's call of 03:02:03 can then be for an old tick that has
+// waited behind its run, and that the successor has started.
 func (c *takeoverChecker) metFormerLeader(tick gocronTick) bool {
 	return slices.ContainsFunc(c.callsOf[tick], func(call *gocronCall) bool {
-		var last *gocronCall
-		for _, other := range c.calls {
-			if other.by == call.by && other.job == call.job && other.asked < call.asked {
-				last = other
+		return call.by == c.nextLeader(tick) && slices.ContainsFunc(c.runs, func(run *gocronCall) bool {
+			between := func(other *gocronCall) bool {
+				return run.asked < other.asked && other.asked < call.asked
 			}
-		}
-		hadRun := last != nil && last.err == nil
-		if !hadRun || call.led || call.by != c.nextLeader(tick) {
-			return false
-		}
-		return c.otherRanBetween(last, call)
-	})
-}
-
-// otherRanBetween reports whether another replica has started a run between two calls of one.
-func (c *takeoverChecker) otherRanBetween(first, second *gocronCall) bool {
-	return slices.ContainsFunc(c.runs, func(run *gocronCall) bool {
-		return run.by != first.by && first.asked < run.asked && run.asked < second.asked
-	})
-}
-
-// metOwnRunUnderLimit reports whether a leader has refused the tick while its own run of an earlier
-// term occupied a slot of gocron's limit.
-//
-// Suppose that a replica starts a long run at 03:01:03, and resigns. Its successor runs a job at
-// 03:01:17, and fails. When the first replica leads again, its call of 03:02:03 can be for that
-// job's tick, which has waited for a slot.
-func (c *takeoverChecker) metOwnRunUnderLimit(tick gocronTick) bool {
-	return c.limit > 0 && slices.ContainsFunc(c.callsOf[tick], func(call *gocronCall) bool {
-		return call.led && slices.ContainsFunc(c.runs, func(run *gocronCall) bool {
-			hasSlot := run.by == call.by && call.asked < c.ended(run)
-			return hasSlot && c.otherRanBetween(run, call)
+			askedAgain := slices.ContainsFunc(c.calls, func(other *gocronCall) bool {
+				return other.by == run.by && other.job == run.job && between(other)
+			})
+			otherLed := slices.ContainsFunc(c.runs, func(other *gocronCall) bool {
+				return other.by != run.by && between(other)
+			})
+			return run.by == call.by && otherLed && !askedAgain
 		})
-	})
-}
-
-// wasRefusedBeforeSilence reports whether a standby had already refused the tick when most nodes
-// fell silent.
-//
-// Suppose that the standby's clock is 130 ms ahead of the leader's, and that the silence begins
-// when the leader's shows 02:59:59.995. The standby has then answered its call for 03:00:00.
-func (c *takeoverChecker) wasRefusedBeforeSilence(tick gocronTick) bool {
-	return slices.ContainsFunc(c.events, func(e pastEvent) bool {
-		refusedBefore := func(call *gocronCall) bool { return !call.led && call.answered < e.from }
-		metSilence := func(call *gocronCall) bool {
-			return call.led && call.asked <= e.to && e.from <= call.answered
-		}
-		calls := c.callsOf[tick]
-		return e.name == silentMajority && slices.ContainsFunc(calls, refusedBefore) &&
-			slices.ContainsFunc(calls, metSilence)
 	})
 }
 
