@@ -90,8 +90,8 @@ func TestAbandonedManualRunIsNotCaughtUp(t *testing.T) {
 func (f *requestFixture) rerunRequest(last TickRecord) jobscript.Control {
 	now := time.Now()
 	return jobscript.Control{Version: now.UnixMicro(), Expires: now.Add(time.Minute).UnixMilli(),
-		ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRerun,
-			At: f.tick.UnixMilli(), Job: "job"},
+		Kind: jobscript.ControlRerun,
+		At:   f.tick.UnixMilli(), Job: "job",
 		Replaces: last.Tick.Token, Attempt: last.Tick.Attempt + 1}
 }
 

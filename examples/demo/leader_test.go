@@ -19,13 +19,13 @@ func delayed(by time.Duration, records []entry) []entry {
 }
 
 func elected(replica string, at float64) []entry {
-	return []entry{{replica: replica, received: second(at), record: record{Kind: "leader"}}}
+	return []entry{{replica: replica, received: second(at), Kind: "leader"}}
 }
 
 // stalled returns a probe's record of a delay.
 func stalled(replica string, from float64, length time.Duration) []entry {
 	return []entry{{replica: replica,
-		record: record{Kind: "slow", At: second(from).UnixMilli(), Late: length.Microseconds()}}}
+		Kind: "slow", At: second(from).UnixMilli(), Late: length.Microseconds()}}
 }
 
 // web-1 leads, and has run the first of two ticks. The cases differ in the second.

@@ -14,7 +14,7 @@ func TestOnlyAnUnfinishedRunIsRepeated(t *testing.T) {
 	for token := range uint64(maxStarts + 1) {
 		starts = append(starts, ran(prices, 0, "web-1", token+1)[0])
 	}
-	action := []entry{{received: second(1), record: record{Kind: "action", Job: prices.name}}}
+	action := []entry{{received: second(1), Kind: "action", Job: prices.name}}
 	for name, tc := range map[string]struct {
 		records []entry
 		faults  []fault

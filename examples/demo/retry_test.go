@@ -11,7 +11,7 @@ import (
 func billed(replica string, kinds ...string) (records []entry) {
 	for _, kind := range kinds {
 		records = append(records, entry{replica: replica, received: start,
-			record: record{Kind: kind, Job: billingJob, At: start.UnixMilli()}})
+			Kind: kind, Job: billingJob, At: start.UnixMilli()})
 	}
 	return records
 }

@@ -11,9 +11,9 @@ func TestASlowMachineExplainsAMissButNoSecondRun(t *testing.T) {
 	t.Parallel()
 	at := time.Unix(1_800_000_000, 0)
 	slow := func(from time.Time) entry {
-		return entry{record: record{Kind: "slow", At: from.UnixMilli(), Late: 1e6}, replica: "web-1"}
+		return entry{Kind: "slow", At: from.UnixMilli(), Late: 1e6, replica: "web-1"}
 	}
-	run := entry{record: record{Kind: "run", Job: jobs[0].name, At: at.UnixMilli()}}
+	run := entry{Kind: "run", Job: jobs[0].name, At: at.UnixMilli()}
 	freeze := fault{kind: "freeze", target: "web-1", from: at, to: at.Add(time.Second)}
 	for name, c := range map[string]struct {
 		records []entry
@@ -40,8 +40,8 @@ func TestASlowRunThatMissesMostTicksIsInconclusive(t *testing.T) {
 	at := time.Unix(1_800_000_000, 0)
 	for why, want := range map[string]bool{"undecided": true, "skipped": true, "paused": false} {
 		v := check(jobs[:1], at, at.Add(time.Second), []entry{
-			{record: record{Kind: "slow", At: at.UnixMilli(), Late: 1e6}},
-			{record: record{Kind: "no", Job: jobs[0].name, At: at.UnixMilli(), Why: why}},
+			{Kind: "slow", At: at.UnixMilli(), Late: 1e6},
+			{Kind: "no", Job: jobs[0].name, At: at.UnixMilli(), Why: why},
 		}, []fault{{kind: "kill", target: "web-1", from: at}})
 		if !v.ok() || v.inconclusive() != want {
 			t.Errorf("%s: got inconclusive %v and %q, want %v", why, v.inconclusive(), v.violations, want)

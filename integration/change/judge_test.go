@@ -114,8 +114,8 @@ func holdsOf(events []event) (holds []*hold) {
 		e.Kind, e.When = "", time.Time{}
 		switch h := open[e]; {
 		case kind == begin:
-			open[e] = &hold{Run: ticktest.Run{Job: e.Name, At: time.Unix(e.Tick, 0), Token: e.Token,
-				Replica: e.Replica, Manual: e.Tick == 0, Missed: e.Late, Began: when}}
+			open[e] = &hold{Job: e.Name, At: time.Unix(e.Tick, 0), Token: e.Token,
+				Replica: e.Replica, Manual: e.Tick == 0, Missed: e.Late, Began: when}
 			holds = append(holds, open[e])
 		case kind == end && h != nil:
 			h.Ended = when

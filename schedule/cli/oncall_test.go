@@ -31,7 +31,7 @@ type drill struct {
 func withDrill(t *testing.T, crontab string, test func(*drill)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		d := &drill{service: service{T: t, nodes: redlocktest.Start(t, 1)}, crontab: crontab}
+		d := &drill{T: t, nodes: redlocktest.Start(t, 1), crontab: crontab}
 		synctest.Sleep(30 * time.Second)
 		test(d)
 	})

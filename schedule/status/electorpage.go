@@ -30,7 +30,7 @@ func (p electorPage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (p electorPage) view(ctx context.Context) electionView {
 	c := p.candidate
 	state := c.Election.ForPage(ctx)
-	v := electionView{view: view{page: p.options, snapshot: c.replica.nodesSnapshot()},
+	v := electionView{page: p.options, snapshot: c.replica.nodesSnapshot(),
 		name: excerpt(c.Name), state: state, leading: c.Leading(), idleSince: c.IdleSince(state)}
 	v.inactive = c.inactiveReason()
 	return v

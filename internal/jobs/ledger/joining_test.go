@@ -9,8 +9,8 @@ import (
 
 func TestStaysUndecided(t *testing.T) {
 	t.Parallel()
-	read := LateRead{Read: vote.Read{Answered: true, Granted: true, Knows: true}}
-	young := LateRead{Read: vote.Read{Answered: true, Granted: true}, Forgot: true}
+	read := LateRead{Answered: true, Granted: true, Knows: true}
+	young := LateRead{Answered: true, Granted: true, Forgot: true}
 	var silent LateRead
 	for name, test := range map[string]struct {
 		reads   []LateRead

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/quorumlock/quorumlock/internal/jobs/ledger"
-	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A lateNode is what one node shows of an overdue tick.
@@ -15,9 +14,9 @@ type lateNode ledger.LateRead
 // Nodes that show no record of the tick.
 var (
 	silent = lateNode{}
-	intact = lateNode{Read: vote.Read{Answered: true, Granted: true, Knows: true}}
-	pruned = lateNode{Read: vote.Read{Answered: true, Granted: true}}
-	wiped  = lateNode{Read: vote.Read{Answered: true, Granted: true}, Forgot: true}
+	intact = lateNode{Answered: true, Granted: true, Knows: true}
+	pruned = lateNode{Answered: true, Granted: true}
+	wiped  = lateNode{Answered: true, Granted: true, Forgot: true}
 )
 
 // self is an owner token that the replica under test has abandoned.

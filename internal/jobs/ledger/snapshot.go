@@ -107,10 +107,10 @@ func (r Snapshot) Tick(at int64, granted vote.Set) []LateRead {
 		// drop.lua. So such an open tick counts as kept. Otherwise a long run that crashes could
 		// not be retried, because DecideAttempt needs a majority that has data for the tick.
 		kept := prunedUpTo(j) < at || t.IsOpen()
-		reads[i] = LateRead{Forgot: since >= at && kept, Read: vote.Read{
+		reads[i] = LateRead{Forgot: since >= at && kept,
 			Answered: true, Granted: granted.Has(i),
 			Knows: since < at && kept, Owner: t.Record.Owner, State: t.Record.State,
-			Fencing: t.Record.Fencing, Since: since, PrunedUpTo: prunedUpTo(j)}}
+			Fencing: t.Record.Fencing, Since: since, PrunedUpTo: prunedUpTo(j)}
 		switch t.Result.Outcome {
 		case "":
 		case jobscript.OutcomeTry:

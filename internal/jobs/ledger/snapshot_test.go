@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/jobs/jobscript"
-	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 func snapshotOf(nodes ...*jobscript.Job) Snapshot { return NewSnapshot(nodes) }
@@ -181,11 +180,11 @@ func TestAReplacedRunIsNoRecordOfItsReplica(t *testing.T) {
 func TestARerunIsLostAlthoughItsReplacedRecordPromisesNoResult(t *testing.T) {
 	t.Parallel()
 	read := func(record jobscript.TickRecord) LateRead {
-		return LateRead{Read: vote.Read{Answered: true, Granted: true, Knows: true,
-			Owner: record.Owner, State: record.State, Fencing: record.Fencing}}
+		return LateRead{Answered: true, Granted: true, Knows: true,
+			Owner: record.Owner, State: record.State, Fencing: record.Fencing}
 	}
 	paused := read(jobscript.TickRecord{Fencing: 1, State: jobscript.StatePause, Owner: "ql1:A/1"})
-	restarted := LateRead{Forgot: true, Read: vote.Read{Answered: true, Granted: true}}
+	restarted := LateRead{Forgot: true, Answered: true, Granted: true}
 	for owner, want := range map[string]LateVerdict{"ql1:B/1.r": LateLost, "ql1:B/1": LateUndecided} {
 		run := read(jobscript.TickRecord{Fencing: 2, State: jobscript.StateOnce, Owner: owner})
 		if got := DecideLate([]LateRead{paused, restarted, run}, noneIsOurs); got != want {

@@ -107,8 +107,8 @@ func (g *Guard) lastServer() string {
 func (g *Guard) FailureReport(err error) NodeReport {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return NodeReport{Err: err, ServerInfo: redisinfo.ServerInfo{
-		FollowsSlot: g.info.cached().details.FollowsSlot, Server: g.lastServer()}}
+	return NodeReport{Err: err,
+		FollowsSlot: g.info.cached().details.FollowsSlot, Server: g.lastServer()}
 }
 
 // WasAdmitted reports whether the guard is on, and has seen the node's admission record. If so, a

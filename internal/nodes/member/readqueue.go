@@ -73,7 +73,7 @@ const (
 func (g *Group) Read(
 	ctx context.Context, node int, command *script.Command, kind ReadKind,
 ) (reply string, err error) {
-	r := &readRequest{Request: Request{command: command}, weight: 1, urgent: kind&Urgent != 0}
+	r := &readRequest{command: command, weight: 1, urgent: kind&Urgent != 0}
 	if kind&Heavy != 0 {
 		r.weight = heavyRead
 	}
@@ -93,13 +93,13 @@ func (g *Group) ReadMany(
 		func(key string) bool { return q.m.sender.byKey[key] == nil })
 	q.m.mu.Unlock()
 	for _, key := range busy {
-		turn := &readRequest{Request: Request{command: &script.Command{Key: key}}}
+		turn := &readRequest{command: &script.Command{Key: key}}
 		if _, err := q.read(ctx, turn); err != nil {
 			return "", err
 		}
 	}
 	command := build((weight - heavyRead) * fieldsPerWeight)
-	return q.read(ctx, &readRequest{Request: Request{command: command}, weight: weight})
+	return q.read(ctx, &readRequest{command: command, weight: weight})
 }
 
 func (q *readQueue) read(ctx context.Context, r *readRequest) (string, error) {

@@ -30,7 +30,7 @@ type flappingLink struct {
 
 // newFlappingLink returns a server that fails the test if a planned mishap never happens.
 func newFlappingLink(t *testing.T, roundTrip time.Duration) *flappingLink {
-	link := &flappingLink{oneThread: oneThread{roundTrip: roundTrip}}
+	link := &flappingLink{roundTrip: roundTrip}
 	link.fault = link.nextFault
 	t.Cleanup(func() {
 		time.Sleep(2 * time.Minute) // let the goroutines of go-redis exit

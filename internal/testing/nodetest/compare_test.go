@@ -27,7 +27,7 @@ func compareWithFake(t *testing.T, s Subject) {
 	for run := range uint64(runs) {
 		prefix := rand.Text() + ":"
 		one := &fixture{T: t, Subject: s, keys: KeysOf(prefix, "job")}
-		other := &fixture{T: t, Subject: Subject{Node: fake, Data: fake}, keys: one.keys}
+		other := &fixture{T: t, Node: fake, Data: fake, keys: one.keys}
 		rng := mrand.New(mrand.NewPCG(seed, run))
 		var history []string
 		began := time.Now()

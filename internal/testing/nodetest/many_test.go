@@ -39,7 +39,7 @@ func compareMany(t *testing.T, s Subject) {
 		prefix := rand.Text() + ":"
 		rng := mrand.New(mrand.NewPCG(seed, run))
 		one := &fixture{T: t, Subject: s, keys: KeysOf(prefix, "")}
-		other := &fixture{T: t, Subject: Subject{Node: fake, Data: fake}, keys: one.keys}
+		other := &fixture{T: t, Node: fake, Data: fake, keys: one.keys}
 		for i := 0; i < names; i += 10 {
 			one.put(pauseOf(fmt.Sprint(i), int64(1+i)))
 			other.put(pauseOf(fmt.Sprint(i), int64(1+i)))

@@ -103,7 +103,7 @@ func TestRealAHookThatMissesTheKeysOfScriptsIsRefused(t *testing.T) {
 	f := onRealNodes(t, 1)
 	f.admitted(redlock.Config{})
 	for _, hook := range []redis.Hook{
-		prefixHook{plain: "shop:"}, &singleHook{prefixHook: prefixHook{plain: "shop:"}},
+		prefixHook{plain: "shop:"}, &singleHook{plain: "shop:"},
 	} {
 		for _, unguarded := range []bool{false, true} {
 			var log fixture.LogBuffer
@@ -184,7 +184,7 @@ func TestRealAClientResumesWhenItsHookStopsRenaming(t *testing.T) {
 	f := onRealNodes(t, 1)
 	f.admitted(redlock.Config{})
 	var log fixture.LogBuffer
-	hook := &singleHook{prefixHook: prefixHook{plain: "shop:"}}
+	hook := &singleHook{plain: "shop:"}
 	c := f.open(redlock.Config{Redis: []redis.UniversalClient{f.withHooks(hook)},
 		Logger: log.Logger()})
 	f.wantHookRefused(c, &log)
@@ -217,7 +217,7 @@ func TestRealTheProbeForAHookDoesNotWaitForABusyPool(t *testing.T) {
 	f.mustUnlock(f.mustLock(f.open(redlock.Config{Redis: []redis.UniversalClient{node}}), "k"))
 
 	hooked := node.WithTimeout(time.Minute) // shares the pool
-	hooked.AddHook(&singleHook{prefixHook: prefixHook{plain: "shop:"}})
+	hooked.AddHook(&singleHook{plain: "shop:"})
 	var log fixture.LogBuffer
 	c := f.open(redlock.Config{Redis: []redis.UniversalClient{hooked}, Logger: log.Logger()})
 	f.wantHookRefused(c, &log)

@@ -26,7 +26,7 @@ func specOf(t *testing.T, when gocron.JobDefinition) spec.Spec {
 }
 
 func plain(at int, status ledger.Status) ledger.Run {
-	return ledger.Run{TickStatus: ledger.TickStatus{At: minute(at), Status: status}}
+	return ledger.Run{At: minute(at), Status: status}
 }
 
 // Unless a case changes it, the job ticks every ten minutes, is done through minute 10, and was

@@ -84,8 +84,8 @@ func (u *Unlister) Run(
 		for _, name := range names {
 			if !inUse(name) {
 				records = append(records, jobscript.Control{Version: at.UnixMicro(), By: access.Identity,
-					ControlKey: jobscript.ControlKey{Kind: jobscript.ControlForget, Job: name},
-					Expires:    at.Add(recordTTL).UnixMilli()})
+					Kind: jobscript.ControlForget, Job: name,
+					Expires: at.Add(recordTTL).UnixMilli()})
 			}
 		}
 		missed = u.write(ctx, access, records, missed)

@@ -139,8 +139,8 @@ func TestRequestAtItsDeadline(t *testing.T) {
 			withEngine(t, 3, func(f *fixture) {
 				now := time.Now()
 				req := jobscript.Control{Version: now.UnixMicro(), Expires: now.UnixMilli() + 100,
-					ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRun,
-						At: now.UnixMilli(), Job: "j"}}
+					Kind: jobscript.ControlRun,
+					At:   now.UnixMilli(), Job: "j"}
 				out := f.store.Claim(f.t.Context(), jobstore.Claim{Name: job, TTL: time.Second, Tick: req.At,
 					Token: ledger.RequestOwner(vote.NewToken("test"), req), Retention: time.Hour,
 					Deadline: now.Add(timeout)})

@@ -152,7 +152,7 @@ var proofs = []proof{
 	{"pause", plainWrite, func(s *trial) bool {
 		s.dependOnDoubt()
 		errs, _ := s.store.WriteControls(s.Context(), jobscript.Control{Version: 1, Since: 1,
-			ControlKey: jobscript.ControlKey{Kind: jobscript.ControlPause, Job: trialJob}})
+			Kind: jobscript.ControlPause, Job: trialJob})
 		return len(errs) == 1
 	}},
 }

@@ -133,7 +133,7 @@ func newTrial(t *testing.T, cfg redlock.Config, d doubt) *trial {
 	if d == oldPrimary || d == promotedReplica {
 		s.nodes[0].ShowReplicas(1, 0)
 	}
-	s.first = &doubtedNode{address: address{name: s.nodes[0].Name(), link: s.nodes[0].Link()}}
+	s.first = &doubtedNode{name: s.nodes[0].Name(), link: s.nodes[0].Link()}
 	cfg.TTL = trialTTL
 	cfg.NodeTimeout = trialTTL / 4
 	cfg.Logger = slog.New(slog.DiscardHandler)

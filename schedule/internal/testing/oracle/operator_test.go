@@ -29,7 +29,7 @@ func (o *operator) work() {
 	p := o.record.program
 	for _, a := range p.commands {
 		time.Sleep(a.At - p.now())
-		c := command{action: a, period: period{start: p.now()}}
+		c := command{action: a, start: p.now()}
 		c.tick, c.err = o.give(a)
 		c.end = p.now()
 		o.record.trace.Printf("operator", "%v %s %s returns %v", c.end, a.Verb, a.Job, c.err)

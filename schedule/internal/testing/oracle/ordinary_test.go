@@ -12,7 +12,7 @@ import (
 func drawOrdinary(seed uint64) program {
 	random := rand.New(rand.NewPCG(seed, 1))
 	for { // many programs fit
-		d := &drawer{Rand: random, program: program{Eventful: seed%2 == 0}, ordinaryJobs: true}
+		d := &drawer{Rand: random, Eventful: seed%2 == 0, ordinaryJobs: true}
 		if p := d.drawProgram(); p.isOrdinary() {
 			return p
 		}

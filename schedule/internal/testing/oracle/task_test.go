@@ -91,7 +91,7 @@ func (t task) run(ctx context.Context) error {
 		return nil
 	}
 	t.note("starts, from %s, with the value %v", t.from, ctx.Value(valueKey{}))
-	r := run{period: period{start: p.now()}, version: t.version, started: t.process.lastStart(t.job)}
+	r := run{start: p.now(), version: t.version, started: t.process.lastStart(t.job)}
 	if tick, ok := schedule.TickFromContext(ctx); ok {
 		r.started.Tick = tick
 	}

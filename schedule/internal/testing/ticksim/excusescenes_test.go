@@ -250,7 +250,7 @@ func inflateTokenAfterOutage(s *scene) {
 
 // putRow stores a version of a row whose runs all take the same time.
 func (s *scene) putRow(name string, when times, takes time.Duration, options settings) {
-	r := s.table.put(row{jobConfig: jobConfig{name: name, settings: options}, times: when}, "scene")
+	r := s.table.put(row{name: name, settings: options, times: when}, "scene")
 	s.table.mu.Lock()
 	defer s.table.mu.Unlock()
 	r.durations = []time.Duration{takes}

@@ -15,7 +15,7 @@ import (
 // what has happened to each of its ticks.
 func quickJobViolations(t *testing.T, ticks int, lose func(*progressChecker, tickID)) (n int) {
 	m := &mix{Use: useNewScheduler, Jobs: 1, Every: time.Second,
-		Conditions: seeded.Conditions{Fault: seeded.Flaps, Trips: []time.Duration{time.Millisecond}}}
+		Fault: seeded.Flaps, Trips: []time.Duration{time.Millisecond}}
 	seeded.Simulate(t, 0, func(trace *seeded.Trace) []string {
 		cl := &cluster{scenario: &scenario{mix: m}, counts: new(counts), trace: trace}
 		c := newProgressChecker(cl, nil)
@@ -57,7 +57,7 @@ func TestTwoHalfCommitsNeedTwoReplicasAndTwoFailures(t *testing.T) {
 		"one failure, in Grace": {[]*fakenode.Node{a, b}, []time.Duration{-3, 3, 11}, nil},
 	} {
 		m := &mix{Use: useScheduler, Every: 10 * time.Second,
-			Conditions: seeded.Conditions{Fault: seeded.Flaps, Trips: []time.Duration{time.Millisecond}}}
+			Fault: seeded.Flaps, Trips: []time.Duration{time.Millisecond}}
 		c := newProgressChecker(&cluster{scenario: &scenario{mix: m}}, nil)
 		for i, node := range scene.nodes {
 			c.onCommit(id, node, fmt.Sprint("r", i+1))

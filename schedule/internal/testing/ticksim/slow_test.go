@@ -61,7 +61,7 @@ func newSlowScenario(seed uint64) *scenario {
 // slowJobs returns a job every second, and three minutely jobs that are due at different times.
 func slowJobs() []jobConfig {
 	job := func(name, second string, every, offset time.Duration) jobConfig {
-		return jobConfig{name: name, every: every, settings: settings{attempts: 1, history: 20},
+		return jobConfig{name: name, every: every, attempts: 1, history: 20,
 			durations: []time.Duration{0, every / 5},
 			when:      func() gocron.JobDefinition { return gocron.CronJob(second+" * * * * *", true) },
 			due: func(from, to time.Time) []time.Time {

@@ -116,8 +116,8 @@ func (s sweep) run(t *testing.T) {
 // play checks one scene, and returns how many of its ticks have not run.
 func (s sweep) play(t *testing.T, fault seeded.Fault, onset time.Duration) int {
 	sc := &scenario{start: noonsBeforeClockChange[0], mix: &mix{Use: s.use, Jobs: 1, Every: s.every,
-		Conditions: seeded.Conditions{Replicas: s.replicas, Trips: s.network.trips(),
-			Fault: fault, Minority: []int{s.network.victim}, Onset: onset}}}
+		Replicas: s.replicas, Trips: s.network.trips(),
+		Fault: fault, Minority: []int{s.network.victim}, Onset: onset}}
 	var lost []tickID
 	violations := seeded.Simulate(t, sc.seed, func(trace *seeded.Trace) []string {
 		time.Sleep(time.Until(sc.start.Add(-2 * warmUp)))

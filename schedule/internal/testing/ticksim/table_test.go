@@ -126,7 +126,7 @@ func (tb *table) runDeploys() {
 func (tb *table) runEdits() {
 	for i := 0; !tb.isOver(); i++ {
 		if i < len(rowNames) {
-			tb.store(row{jobConfig: jobConfig{name: rowNames[i], settings: randomSettings(tb.rand)},
+			tb.store(row{name: rowNames[i], settings: randomSettings(tb.rand),
 				times: tb.randomTimes(i), noSince: i == int(tb.seed%7)}, "added")
 			continue
 		}

@@ -22,7 +22,7 @@ func (c *Claimer) wantOwedTickTaken(t *testing.T, tick Tick) {
 func TestOwedTickDoesNotStartDuringAPause(t *testing.T) {
 	withFixture(t, func(t *testing.T, f *fixture) {
 		pause := jobscript.Control{Version: time.Now().UnixMicro(), Since: time.Now().UnixMilli(),
-			ControlKey: jobscript.ControlKey{Kind: jobscript.ControlPause, Job: "job"}}
+			Kind: jobscript.ControlPause, Job: "job"}
 		if _, err := f.b.Access.Store.WriteControls(t.Context(), pause); err != nil {
 			t.Fatal(err)
 		}

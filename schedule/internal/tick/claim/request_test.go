@@ -38,8 +38,8 @@ func TestBulkRerunOfATickThatHasSinceSucceededHasNoOrigin(t *testing.T) {
 		g := f.a.mustWin(t, tick)
 		time.Sleep(time.Second)
 		req := jobscript.Control{Version: time.Now().UnixMicro(), Replaces: g.Fencing, Attempt: 2,
-			ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRerun, At: tick.ID(), Job: "job"},
-			Expires:    time.Now().Add(time.Minute).UnixMilli(), Reason: "bulk-00000000"}
+			Kind: jobscript.ControlRerun, At: tick.ID(), Job: "job",
+			Expires: time.Now().Add(time.Minute).UnixMilli(), Reason: "bulk-00000000"}
 		g.RecordResult(jobscript.OutcomeOK, tick.At, time.Second, nil)
 		time.Sleep(time.Second)
 		removed := func() bool { return false }

@@ -45,8 +45,8 @@ func TestInterruptedRerunIsReportedAfterARestart(t *testing.T) {
 
 		s.at("01:10")
 		req := jobscript.Control{Version: time.Now().UnixMicro(), Expires: at("01:11").UnixMilli(),
-			ControlKey: jobscript.ControlKey{Kind: jobscript.ControlRerun,
-				At: first.At.UnixMilli(), Job: "job"},
+			Kind: jobscript.ControlRerun,
+			At:   first.At.UnixMilli(), Job: "job",
 			Replaces: first.Fencing, Attempt: 2}
 		rerun, err := r.Claimer.ClaimRequest(s.Context(), req,
 			r.Ticks.RequestTick(req, claim.MinRecordTTL), r.Removed)

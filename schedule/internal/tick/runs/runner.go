@@ -54,7 +54,7 @@ func (r *Runner) open(j Job, g *claim.Grant, endsWith *redlock.Lock) *Run {
 		Manual: g.Manual, Missed: g.Missed, Rerun: g.Rerun, Local: j.Spec.Local(g.At),
 		Offset: g.Offset, OneTime: j.Spec.IsOneTime()}
 	run := &Run{runner: r, job: j, grant: g,
-		Event: Event{Tick: tick, Votes: g.Votes, Claim: g.Took, Late: r.Clock.Since(j.dueAt(g))}}
+		Tick: tick, Votes: g.Votes, Claim: g.Took, Late: r.Clock.Since(j.dueAt(g))}
 	run.ctx, run.cancel = r.newContext(endsWith)
 	run.untrack = r.Controls.Track(tick.Job, g.FirstFencing, run.cancel)
 	if g.Repeatable && j.Recovery != nil && !j.Claimer.HasCheckpoint {
