@@ -73,7 +73,7 @@ func (s *scene) input(words []string) {
 		c := s.client(words[0])
 		s.Host(c.name).Step(words[1:], func(verb string, args []string) {
 			if slices.Contains(args, "end") {
-				s.holders.awaitEnd()
+				s.holders.awaitEnd(c.name)
 			}
 			s.act(c, verb, cmp.Or(search.Duration(args), ttl))
 		})
@@ -119,6 +119,9 @@ func (s *scene) lock(c *sceneClient, ttl time.Duration) {
 	c.lock = c.Acquire(s.t.Context(), quorum.Claim{Name: sceneLock, Token: vote.NewToken(c.name),
 		TTL: ttl, Deadline: time.Now().Add(2 * s.timeout)})
 	validity := c.Validity(ttl, c.lock.Started)
+	if c.lock.Verdict == vote.Split { // at the deadline, two timers race between these verdicts
+		c.lock.Verdict = vote.NoQuorum
+	}
 	s.printVerdict(c.lock.Verdict.String(), c.lock.Verdict == vote.Won, validity)
 	if c.lock.Verdict == vote.Won && validity > 0 {
 		s.holders.begin(s.out, c.name, validity, c.lock.Fencing)

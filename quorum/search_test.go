@@ -79,11 +79,12 @@ func (h *holders) prolong(name string, validity time.Duration) {
 }
 
 // awaitEnd waits until the lock's validity has nearly ended, when a rival has its best chance.
-func (h *holders) awaitEnd() {
+// Each client wakes at another moment.
+func (h *holders) awaitEnd(name string) {
 	h.mu.Lock()
 	end := h.until
 	h.mu.Unlock()
-	time.Sleep(time.Until(end.Add(-30*time.Millisecond + search.Moment)))
+	time.Sleep(time.Until(end.Add(-30*time.Millisecond + search.Moment + time.Duration(name[0]))))
 }
 
 func (h *holders) end(name string) {

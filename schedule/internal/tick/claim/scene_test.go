@@ -166,7 +166,7 @@ func describeReads(try claim.SplitTry) string {
 			text = "grants, " + describeRecord(r.Owner, r.State)
 		case r.Answered:
 			text = "refuses, " + describeRecord(r.Owner, r.State)
-		case failed, try.Verdict == vote.NoQuorum && try.Early == 0: // nodes can time out together
+		case failed, try.Verdict == vote.NoQuorum: // nodes can time out together
 			text = "no vote"
 		}
 		if r.Answered && !r.Knows {
