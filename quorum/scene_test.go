@@ -71,10 +71,12 @@ func (s *scene) input(words []string) {
 		s.timeout = cmp.Or(search.Duration(words), timeout)
 	} else if !s.Fault(words) {
 		c := s.client(words[0])
+		if slices.Contains(words, "near") {
+			s.holders.awaitEnd(500 * time.Millisecond)
+		} else if slices.Contains(words, "end") {
+			s.holders.awaitEnd(30 * time.Millisecond)
+		}
 		s.Host(c.name).Step(words[1:], func(verb string, args []string) {
-			if slices.Contains(args, "end") {
-				s.holders.awaitEnd(c.name)
-			}
 			s.act(c, verb, cmp.Or(search.Duration(args), ttl))
 		})
 	}

@@ -25,8 +25,40 @@ var (
 		Turns: [][]search.Step{{locks}, {locks, unlocks}, {locks, renews}, {locks, renews, renews},
 			{locks, renews, repairs, renews}},
 		Waits: []string{"0.5s", "1.5s", "3s", "5s", "8s", "11s"},
+		Plots: []string{threeBids, bidAcrossARenewal},
 	}
 )
+
+// Three clients bid one after the other. The nodes are alike, so the first can prefer A.
+const threeBids = `nodes ABC
+x's clock steps by {0s|3s|1h}
+x connects to {A|AB|ABC}
+x locks
+x {unlocks|unlocks|renews}
+y's clock steps by {0s|-20s}
+y connects to {AB|AC|BC|ABC}
+y's {acquire|raise|raise|release} to {A|B|C|BC} {is lost|arrives after 0.2s}
+y locks
+y {unlocks|renews}
+z's clock steps by -1h
+z connects to {AB|AC|BC}
+{+0s|+3s|+11s} z locks
+`
+
+// A rival's bid reaches B before the holder renews, and another node afterwards.
+const bidAcrossARenewal = `nodes ABC with a timeout of 2.5s
+x connects to {AC|ABC|ABC}
+x locks
+x connects to {AB|AC|AC|ABC}
++{1s|5s|5s} x renews
+x connects to ABC
+y's acquire to {A|C|AC} arrives after 2.3s
+y locks near the end ...
++0.05s B {saves|restarts|restarts empty|is flushed|loads its snapshot}
+{B gets x's messages|x repairs|}
+x connects to {AB|AC|BC|ABC}
+x renews
+`
 
 func TestDrawnScenesAreSafe(t *testing.T) {
 	player.Draw(t, long.Size[uint64](1000, 100))
@@ -78,13 +110,12 @@ func (h *holders) prolong(name string, validity time.Duration) {
 	}
 }
 
-// awaitEnd waits until the lock's validity has nearly ended, when a rival has its best chance.
-// Each client wakes at another moment.
-func (h *holders) awaitEnd(name string) {
+// awaitEnd waits until little of the lock's validity is left, when a rival has its best chance.
+func (h *holders) awaitEnd(left time.Duration) {
 	h.mu.Lock()
 	end := h.until
 	h.mu.Unlock()
-	time.Sleep(time.Until(end.Add(-30*time.Millisecond + search.Moment + time.Duration(name[0]))))
+	time.Sleep(time.Until(end.Add(search.Moment - left)))
 }
 
 func (h *holders) end(name string) {

@@ -39,11 +39,34 @@ type drawing struct {
 	moves []string
 }
 
-// draw lets three clients take turns, which may overlap, with faults and waits between any two
-// steps. Each scene has only some kinds of turns, faults and waits: with all of them, hardly a
-// step would succeed, and a kind would seldom meet itself again.
+// draw returns the scene of a seed. Free turns reach any order of steps, but seldom several steps
+// that each just succeed. A plot is the opposite.
 func (p Player) draw(seed uint64) []string {
 	d := &drawing{Rand: rand.New(rand.NewPCG(seed, 0))}
+	if d.IntN(3) == 0 {
+		d.addTurns(p)
+	} else {
+		d.addPlot(p)
+	}
+	return d.moves
+}
+
+// addPlot makes the choices of a plot, and adds a few faults that the plot has not foreseen. An
+// earlier client may take the part of z, and so meet what it has left behind.
+func (d *drawing) addPlot(p Player) {
+	faults := slices.Concat(messageFaults, otherFaults, p.Other)
+	plot := strings.ReplaceAll(pick(d, p.Plots), "z", d.choose("{x|y|z|z}"))
+	for line := range strings.Lines(d.choose(plot)) {
+		d.add(strings.TrimPrefix(line, "\n")) // a choice can leave a line empty
+		d.sent = append(d.sent, [2]string{d.choose("{x|y}"), pick(d, pick(d, p.Turns)).Sends})
+		d.addFaults(faults, 0.04)
+	}
+}
+
+// addTurns lets three clients take turns, which may overlap, with faults and waits between any
+// two steps. Each scene has only some kinds of turns, faults and waits: with all of them, hardly a
+// step would succeed, and a kind would seldom meet itself again.
+func (d *drawing) addTurns(p Player) {
 	d.add(p.Start)
 	kinds, waits := some(d, p.Turns), some(d, p.Waits)
 	network, others := some(d, messageFaults), some(d, slices.Concat(otherFaults, p.Other))
@@ -65,7 +88,6 @@ func (p Player) draw(seed uint64) []string {
 		}
 	}
 	d.add(p.End)
-	return d.moves
 }
 
 func (d *drawing) addWait(waits []string, rate float64) {

@@ -80,9 +80,10 @@ type wire struct {
 	*fakenode.Link
 	delay time.Duration // in each direction
 
-	mu   sync.Mutex                // guards the maps, whose keys are the names of scripts
+	mu   sync.Mutex                // guards the rest; the keys are the names of scripts
 	held map[string]*fakenode.Link // the slow way that the next such message takes
 	sent map[string][]func()       // each function delivers a copy of a message
+	all  []func()                  // the same, for all scripts
 }
 
 // Exec implements redisnode.Node.
@@ -125,6 +126,7 @@ func (w *wire) route(batch *redisnode.Batch) *fakenode.Link {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	link, deliver := w.Link, w.Node().Copy(batch)
+	w.all = append(w.all, deliver)
 	for _, call := range batch.Calls {
 		script := call.Command.Script.Name
 		w.sent[script] = append(w.sent[script], deliver)
@@ -156,6 +158,16 @@ func (w *wire) deliverCopy(which, script string) {
 		sent[0]()
 	} else if len(sent) > 0 {
 		sent[len(sent)-1]()
+	}
+}
+
+// deliverCopies delivers all messages that were sent, in their order.
+func (w *wire) deliverCopies() {
+	w.mu.Lock()
+	all := w.all
+	w.mu.Unlock()
+	for _, deliver := range all {
+		deliver()
 	}
 }
 

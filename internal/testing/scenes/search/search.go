@@ -1,6 +1,6 @@
 // Package search looks for scenes in which the real code breaks a promise of safety. It draws or
 // enumerates the inputs of scenes, and shrinks the first that fails. It prints that scene in the
-// format of testdata, so the text can be committed as it is, and updated after the cure.
+// format of testdata, so the text can be committed as it is. It fails until the cure.
 //
 // A [Player] brings the steps of its clients and the check. The faults are those of the [Stage]:
 // three nodes without Redis replicas or eviction, whose clocks do not jump. So no exception of
@@ -25,6 +25,7 @@ type Player struct {
 	Turns [][]Step                         // what a client may do, in order
 	Waits []string                         // the times that may pass between two steps
 	Other []string                         // further inputs, which may come at any time
+	Plots []string                         // whole scenes, in which the order of the steps is fixed and the faults vary
 }
 
 // A Step is a client's input, without the client's name, and the scripts that it may send.

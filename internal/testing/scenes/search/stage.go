@@ -110,6 +110,8 @@ func (s *Stage) failNode(i int, words []string) {
 		node.Drift(rate)
 		left := float64(lead - time.Until(node.Now()))
 		time.AfterFunc(time.Duration(left/rate), func() { node.Drift(0) })
+	case words[0] == "gets" && words[2] == "messages":
+		s.Host(strings.TrimSuffix(words[1], "'s")).wires[i].deliverCopies()
 	case words[0] == "gets":
 		s.Host(strings.TrimSuffix(words[1], "'s")).wires[i].deliverCopy(words[2], words[3])
 	default:

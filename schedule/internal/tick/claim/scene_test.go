@@ -44,13 +44,14 @@ const settleTime = 20 * time.Millisecond
 type scene struct {
 	*testing.T
 	*search.Stage
-	out      *scenes.Script
-	options  []string // the words of the first line
-	replicas map[string]*replica
-	operator *replica // never cut off
-	pausedAt time.Time
-	rerun    atomic.Pointer[jobscript.Control] // the last request
-	starts   starts
+	out        *scenes.Script
+	options    []string // the words of the first line
+	replicas   map[string]*replica
+	operator   *replica // also reads the records for the output
+	pausedAt   time.Time
+	rerun      atomic.Pointer[jobscript.Control] // the last request
+	firstRerun atomic.Pointer[jobscript.Control]
+	starts     starts
 }
 
 // at returns a time on the first day of a bubble.
@@ -108,9 +109,11 @@ func (s *scene) requestRerun() {
 	tick := now.Truncate(time.Minute)
 	history, _, _ := s.operator.claimer.Access.Store.ReadTicks(s.Context(), job, 1, tick.UnixMilli())
 	last, _ := history.TickAt(tick)
-	s.rerun.Store(&jobscript.Control{Kind: jobscript.ControlRerun, Job: job, At: tick.UnixMilli(),
+	request := &jobscript.Control{Kind: jobscript.ControlRerun, Job: job, At: tick.UnixMilli(),
 		Version: now.UnixMicro(), Expires: now.Add(time.Minute).UnixMilli(),
-		Attempt: last.Attempt + 1, Replaces: last.Token})
+		Attempt: last.Attempt + 1, Replaces: last.Token}
+	s.firstRerun.CompareAndSwap(nil, request)
+	s.rerun.Store(request)
 }
 
 func (s *scene) setPause(words []string) {

@@ -120,6 +120,9 @@ func (r *replica) claim(args []string) {
 			s.requestRerun()
 		}
 		r.serves = s.rerun.Load()
+		if slices.Contains(args, "first") {
+			r.serves = s.firstRerun.Load()
+		}
 		tick = r.scanned.Ticks.RequestTick(*r.serves, 0)
 		r.try = r.claimer.RequestTry(s.Context(), *r.serves, tick)
 	} else if slices.Contains(args, "again") {

@@ -30,8 +30,41 @@ var (
 			{early, commits}, {reruns, commits}, {reruns, commits, finishes}, {scans}},
 		Waits: []string{"0.5s", "1.1s", "2s", "11s", "11s", "{11s|35s}", "{11s|60s}"},
 		Other: []string{"rerun"},
+		Plots: []string{threeClaims, threeClaims, threeClaims, claimAcrossACommit},
 	}
 )
+
+// Two replicas commit on some nodes, and a third tries each way to start the tick. The nodes are
+// alike, so the first replica can prefer A.
+const threeClaims = `nodes ABC with catch-up and overlap
+x claims {again|again|again|the rerun|the rerun|the rerun|early}
+x's commit to {C|C|C|BC|ABC|ABC} is lost
+x commits
+{|||B restarts empty|AB restarts empty|B loads its snapshot}
+operator connects to {AB|BC|ABC}
++{2s|11s} {rerun|rerun|y reaches ABC}
+y claims {again|the rerun}
+y's commit to {A|B|C|AB|AC|BC|AC|BC} is lost
+y commits
+{|||B restarts empty|A gets x's messages|B gets x's messages}
++{2s|11s} z claims {again|the first rerun}
+z commits
++{2s|60s} z {scans|claims again|claims the first rerun}
+z commits
+`
+
+// A rival's claim reaches some nodes before a commit, and the others afterwards.
+const claimAcrossACommit = `nodes ABC with catch-up and overlap
+x connects to {AB|ABC}
+x claims {again|the rerun}
+y's claim to {A|B|C|AB|AC} {arrives|is answered} after {0.2s|0.4s|0.9s}
+y claims {again|the rerun} ...
+x's commit to {A|B|C} {is lost|arrives after 0.2s|arrives after 0.9s}
+x commits
+y commits
++2s z claims {again|the rerun}
+z commits
+`
 
 func TestDrawnScenesAreSafe(t *testing.T) {
 	player.Draw(t, long.Size[uint64](500, 30))
