@@ -5,9 +5,8 @@
 // The models do not run the product's code. A rule needs no switch here if the search on the real
 // code (internal/testing/scenes/search) catches its removal.
 //
-// There are ten models, each for one guarantee:
+// There are nine models, each for one guarantee:
 //
-//	exclusion   a repair on a restarted node gives no second holder
 //	fencing     each holder gets a larger fencing token than the previous holder
 //	guard       a node that lost a lock does not vote for another client while the lock may be valid
 //	late        a tick whose Grace has passed is run or reported, once
@@ -27,12 +26,12 @@
 //
 // For every rule, one row disables only that rule and expects a failure, which shows that the rule
 // is needed. A row's name has the form "model/bounds" or "model/bounds/changed rule". Its label,
-// such as P1, is defined in the model's package comment, or by a field of its Rules.
+// such as T2, is defined in the model's package comment, or by a field of its Rules.
 //
 //	make model
-//	go -C integration run ./model/cmd/model -v -row "exclusion/restart/repair during quarantine"
+//	go -C integration run ./model/cmd/model -v -row "guard/flush/new by its uptime"
 //
-// The second command prints a shortest run that violates mutual exclusion without that rule. The
+// The second command prints a shortest run that violates the guarantee with that changed rule. The
 // tests of this package check the smaller rows.
 //
 // # Limits
@@ -55,8 +54,6 @@
 //
 // The models also simplify:
 //
-//   - In exclusion, all parties share one clock, so a lock's validity ends exactly when its oldest
-//     key expires. The real drift allowance is an additional margin.
 //   - In fencing and tick, a validity may end at any moment instead of by a clock.
 //   - In tick, an acquire for an abandoned claim never arrives.
 //   - In request, a claim gets no grant after it has decided, and tokens grow despite restarts.

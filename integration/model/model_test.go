@@ -2,8 +2,6 @@ package model
 
 import (
 	"reflect"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/quorumlock/quorumlock/integration/model/search"
@@ -25,26 +23,6 @@ func TestSmallRows(t *testing.T) {
 				t.Errorf("%s: %s", Outcome(report), differs)
 			}
 		})
-	}
-}
-
-// The model finds the run that needs P1. B still counts a node's vote after the node has restarted.
-// A repairs its key on that node during the quarantine, and A's extend then counts the node.
-func TestTraceOfRepairDuringQuarantine(t *testing.T) {
-	t.Parallel()
-	run := find(t, "exclusion/restart within one TTL/repair during quarantine").Run().Trace
-	want := []string{
-		"node 3 grants B", "node 3 RESTARTS empty", "node 3 repairs A: true (quarantined: true)",
-		"node 3 extends A: true", "A EXTENDED, valid until 3, sends repairs",
-		"node 1 grants B", "B WINS, valid until 3",
-	}
-	rest := run
-	for _, step := range want {
-		i := slices.Index(rest, step)
-		if i < 0 {
-			t.Fatalf("step %q is missing or out of order in\n%s", step, strings.Join(run, "\n"))
-		}
-		rest = rest[i+1:]
 	}
 }
 
@@ -128,14 +106,4 @@ func TestWantDiffers(t *testing.T) {
 			}
 		})
 	}
-}
-
-func find(t *testing.T, name string) Row {
-	t.Helper()
-	rows := Table()
-	i := slices.IndexFunc(rows, func(r Row) bool { return r.Name == name })
-	if i < 0 {
-		t.Fatalf("no row %q", name)
-	}
-	return rows[i]
 }

@@ -84,7 +84,7 @@ func Outcome(r search.Report) string {
 // Table returns all rows, grouped by model. Rows with the same bounds are adjacent, starting with
 // the row that enables all rules.
 func Table() []Row {
-	return slices.Concat(exclusionRows(), fencingRows(), guardRows(), lateRows(), retryRows(),
+	return slices.Concat(fencingRows(), guardRows(), lateRows(), retryRows(),
 		waitRows(), leaderRows(), listsRows(), replicasRows(), minReplicasRows(), clusterRows(),
 		recountRows(), lossRows(), addressRows(), mistakeRows(), requestRows(), tickRows(), voteRows())
 }

@@ -49,16 +49,11 @@ func tickClaims() []Row {
 	late := func(c *tick.Config) { c.LateGrants = true }
 
 	withoutKey := func(r *tick.Rules) { r.CommitOwnsKey = false }
-	refusals := func(r *tick.Rules) { r.ReadNeedsGrant = false }
 	anyTime := func(r *tick.Rules) { r.RunWhileValid = false }
 	return []Row{
-		tickRow("two replicas", "R1", two, holds(17_743)),
+		tickRow("two replicas", "", two, holds(17_743)),
 		tickRow("two replicas/commit without the key", "",
 			tickWith(two, withoutKey), breaks(runsTwice, 9_410)),
-		tickRow("two replicas/refusal counts as read", "R1",
-			tickWith(two, refusals), breaks(runsTwice, 17_332)),
-		tickRow("two replicas/refusal counts as read, no validity check", "R1",
-			tickWith(two, refusals, anyTime), breaks(runsTwice, 17_206)),
 		tickRow("two replicas/no validity check", "",
 			tickWith(two, anyTime), holds(17_743)),
 

@@ -5,7 +5,7 @@
 // replies, raise the counter if the nodes disagree, and may repair their key. The nodes' clocks
 // show the true time, and the clients' clocks are off by a bounded amount. A validity may end at
 // any moment, so the model needs no clock for holding and releasing. It assumes that a node that
-// lost its data does not vote until the locks it lost have ended; package exclusion checks that.
+// lost its data does not vote until the locks it lost have ended; package guard checks that.
 //
 // The search on the real code (internal/testing/scenes/search) shows that the raise, F1 and the
 // floor are needed. This model adds the cap, a raise that arrives after its key has gone, and

@@ -5,8 +5,8 @@
 // The model has three nodes, one tick and three terms. Each leader reads the marks, sends a dry run
 // of its own mark, stores that mark, and starts the tick. A request can arrive at any later time,
 // and more than once. A term's validity can end at any moment, and its keys expire after that. The
-// model assumes that terms do not overlap; package exclusion checks that. It has no clock, so all
-// leaders mean the same tick.
+// model assumes that terms do not overlap; the search on the real code checks that. It has no
+// clock, so all leaders mean the same tick.
 //
 // The model checks these rules:
 //

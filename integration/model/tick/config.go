@@ -19,8 +19,6 @@ type Rules struct {
 	Ballot bool
 	// PerOwner: the records of different attempts do not add up to a majority (R2).
 	PerOwner bool
-	// ReadNeedsGrant: a node without a record counts as read only if it granted the claim (R1).
-	ReadNeedsGrant bool
 	// KeepRecords: a node keeps a record for each tick, not only for the newest (T5).
 	KeepRecords bool
 	// RunWhileValid: a replica with a majority of commits runs the tick only if its claim is still
@@ -35,13 +33,12 @@ type Rules struct {
 // Sound returns the protocol with all rules enabled.
 func Sound() Rules {
 	return Rules{
-		CommitOwnsKey:  true,
-		Ballot:         true,
-		PerOwner:       true,
-		ReadNeedsGrant: true,
-		KeepRecords:    true,
-		RunWhileValid:  true,
-		OwnAttempts:    true,
+		CommitOwnsKey: true,
+		Ballot:        true,
+		PerOwner:      true,
+		KeepRecords:   true,
+		RunWhileValid: true,
+		OwnAttempts:   true,
 	}
 }
 

@@ -7,13 +7,13 @@
 // any moment, so the only clock is the order of the ticks.
 //
 // The search on the real code (internal/testing/scenes/search) has the rules for lost records,
-// early claims and the majority of a commit. It checks no progress, and seldom reaches the races in
-// which a claim and a commit overtake each other. So this model checks these cases:
+// early claims, refused claims and the majority of a commit. It checks no progress. And on the real
+// code, a commit goes only to the claim's voters, which hides whether the node's own check of the
+// claim is needed. So this model checks that, and these cases:
 //
 //   - T2: replicas die during a commit.
 //   - T3: a replica finds the records of its own earlier attempt.
 //   - T5: a newer record hides an older one.
-//   - R1: a node that refuses a claim does not count as read.
 //   - R2: records count per owner.
 //   - Late grants: a node grants a claim that is already being committed.
 package tick

@@ -39,7 +39,7 @@ func (m *model) handleClaim(s State, k, i int, steps *search.Steps[State]) {
 			a = answer{kind: grantedUnread}
 		}
 	}
-	if a.kind == refused && m.Rules.Ballot && m.Rules.ReadNeedsGrant {
+	if a.kind == refused && m.Rules.Ballot {
 		a.record = 0 // never read
 	}
 	n.answers[k] = a

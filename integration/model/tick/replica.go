@@ -114,10 +114,9 @@ func (m *model) mayCommit(s State, k int) bool {
 	var records [maxAttempts + 2]int
 	notRead := 0
 	for i := range s.nodes {
-		switch a := s.nodes[i].answers[k]; {
-		case a.kind == refused && !m.Rules.ReadNeedsGrant, a.kind == granted && a.record != hidden:
+		if a := s.nodes[i].answers[k]; a.kind == granted && a.record != hidden {
 			records[a.record]++
-		default:
+		} else {
 			notRead++
 		}
 	}

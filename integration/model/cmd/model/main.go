@@ -2,7 +2,7 @@
 // expected one.
 //
 //	go -C integration run ./model/cmd/model
-//	go -C integration run ./model/cmd/model -v -row "exclusion/restart/repair during quarantine"
+//	go -C integration run ./model/cmd/model -v -row "guard/flush/new by its uptime"
 //
 // The exit status is 1 if a row has an unexpected outcome, and 2 if no row matches.
 package main
