@@ -6,8 +6,8 @@
 // replies are lost. A commit may arrive late, even after its replica has died. A claim may end at
 // any moment, so the only clock is the order of the ticks.
 //
-// The search on the real code (internal/testing/scenes/search) has the rules for lost records,
-// early claims, refused claims and the majority of a commit. It checks no progress. And on the real
+// The search on the real code (internal/testing/scenes/search) checks the rules for lost records,
+// early claims, refused claims and the majority of a commit. It does not check progress. In that
 // code, a commit goes only to the claim's voters, which hides whether the node's own check of the
 // claim is needed. So this model checks that, and these cases:
 //

@@ -1,10 +1,15 @@
 // Package search looks for scenes in which the real code breaks a promise of safety. It draws or
 // enumerates the inputs of scenes, and shrinks the first that fails. It prints that scene in the
-// format of testdata, so the text can be committed as it is. It fails until the cure.
+// format of testdata. Saved there, the scene fails until the fault is cured and -update has
+// rewritten its output.
 //
 // A [Player] brings the steps of its clients and the check. The faults are those of the [Stage]:
 // three nodes without Redis replicas or eviction, whose clocks do not jump. So no exception of
 // docs/guarantees.md applies, and a failure is never excused.
+//
+// The search leaves out progress, Resume, waiting clients, and the timers that renew a lock and
+// retry a claim. A pass proves little about faults that need exact timing, such as a claim just
+// before its tick, or a copy of a request that arrives before the request itself.
 package search
 
 import (
@@ -25,7 +30,7 @@ type Player struct {
 	Turns [][]Step                         // what a client may do, in order
 	Waits []string                         // the times that may pass between two steps
 	Other []string                         // further inputs, which may come at any time
-	Plots []string                         // whole scenes, in which the order of the steps is fixed and the faults vary
+	Plots []string                         // whole scenes, with fixed steps and varying faults
 }
 
 // A Step is a client's input, without the client's name, and the scripts that it may send.
