@@ -37,7 +37,7 @@ x locks
 x {unlocks|unlocks|renews}
 y's clock steps by {0s|-20s}
 y connects to {AB|AC|BC|ABC}
-y's {acquire|raise|raise|release} to {A|B|C|BC} {is lost|arrives after 0.2s}
+y's {acquire|raise|raise|release} to {A|B|C|BC} {is lost|arrives after 0.2s|arrives twice}
 y locks
 y {unlocks|renews}
 z's clock steps by -1h

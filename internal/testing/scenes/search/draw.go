@@ -15,7 +15,7 @@ const (
 // Faults come before a step of the client WHO, which may send SCRIPT. SENDER has sent SENT earlier.
 var (
 	messageFaults = []string{
-		message + " is lost",
+		message + " {is lost|is lost|arrives twice}",
 		message + " arrives after " + delays,
 		"WHO's SCRIPT to " + someNodes + " is answered after " + delays,
 		"WHO {reaches|connects to} {AB|AC|BC|AB|AC|BC|ABC|ABC|A|B|C}",

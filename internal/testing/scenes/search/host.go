@@ -32,7 +32,8 @@ func (s *Stage) Host(name string) *Host {
 		for i, node := range s.Nodes {
 			delay := time.Duration(i+1)*500*time.Microsecond + time.Duration(name[0])*10
 			w := &wire{Link: node.Link(), delay: delay,
-				held: map[string]*fakenode.Link{}, sent: map[string][]func(){}}
+				held: map[string]*fakenode.Link{}, twice: map[string]bool{},
+				sent: map[string][]func(){}}
 			setDelays(w.Link, w.delay, w.delay)
 			h.wires, h.Nodes = append(h.wires, w), append(h.Nodes, w)
 		}
@@ -80,10 +81,11 @@ type wire struct {
 	*fakenode.Link
 	delay time.Duration // in each direction
 
-	mu   sync.Mutex                // guards the rest; the keys are the names of scripts
-	held map[string]*fakenode.Link // the slow way that the next such message takes
-	sent map[string][]func()       // each function delivers a copy of a message
-	all  []func()                  // the same, for all scripts
+	mu    sync.Mutex                // guards the rest; the keys are the names of scripts
+	held  map[string]*fakenode.Link // the slow way that the next such message takes
+	twice map[string]bool           // the node runs the next such message twice, as after a retry
+	sent  map[string][]func()       // each function delivers a copy of a message
+	all   []func()                  // the same, for all scripts
 }
 
 // Exec implements redisnode.Node.
@@ -132,14 +134,23 @@ func (w *wire) route(batch *redisnode.Batch) *fakenode.Link {
 		w.sent[script] = append(w.sent[script], deliver)
 		link = cmp.Or(w.held[script], link)
 		delete(w.held, script)
+		if w.twice[script] {
+			deliver()
+			delete(w.twice, script)
+		}
 	}
 	return link
 }
 
-// holdBack delays the next message with a script, or its reply. A lost one outlasts the scene.
-func (w *wire) holdBack(script string, how []string) {
+// disturb doubles or delays the next message with a script, or delays its reply. A lost one
+// outlasts the scene.
+func (w *wire) disturb(script string, how []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if slices.Contains(how, "twice") {
+		w.twice[script] = true
+		return
+	}
 	link, delay := w.Node().Link(), cmp.Or(Duration(how), 24*time.Hour)+w.delay
 	w.held[script] = link
 	if slices.Contains(how, "answered") {

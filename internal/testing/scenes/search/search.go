@@ -8,8 +8,8 @@
 // docs/guarantees.md applies, and a failure is never excused.
 //
 // The search leaves out progress, Resume, waiting clients, and the timers that renew a lock and
-// retry a claim. A pass proves little about faults that need exact timing, such as a claim just
-// before its tick, or a copy of a request that arrives before the request itself.
+// retry a claim. A pass proves little about faults that need exact timing, or many steps that no
+// plot has.
 package search
 
 import (

@@ -64,7 +64,7 @@ func (s *Stage) Fault(words []string) bool {
 		s.Host(name).ahead.Add(int64(Duration(words)))
 	case possessive:
 		for _, letter := range words[3] {
-			s.Host(name).wires[letter-'A'].holdBack(words[1], words[4:])
+			s.Host(name).wires[letter-'A'].disturb(words[1], words[4:])
 		}
 	case words[1] == "reaches":
 		s.Host(name).Reach(words[2])

@@ -30,9 +30,23 @@ var (
 			{early, commits}, {reruns, commits}, {reruns, commits, finishes}, {scans}},
 		Waits: []string{"0.5s", "1.1s", "2s", "11s", "11s", "{11s|35s}", "{11s|60s}"},
 		Other: []string{"rerun"},
-		Plots: []string{threeClaims, threeClaims, threeClaims, claimAcrossACommit},
+		Plots: []string{twoClaims, threeClaims, threeClaims, threeClaims, claimAcrossACommit},
 	}
 )
+
+// Two replicas may share only B, which fails at some step. The first can be just before its tick.
+const twoClaims = `nodes ABC with catch-up and overlap
+x connects to {AB|AB|ABC}
+{+0s|+0s|+59.2s|+59.9s} x claims{| again}
+{||B is full|B restarts|B is flushed|x connects to A|x's commit to B is lost}
+x commits
+{||B restarts empty|B is flushed|B loads its snapshot}
+y connects to {BC|BC|ABC}
+{|+11s y claims again}
+{|y's claim to B arrives twice}
++2s y claims again
+y commits
+`
 
 // Two replicas commit on some nodes, and a third tries each way to start the tick. The nodes are
 // alike, so the first replica can prefer A.
