@@ -75,3 +75,18 @@ func TestANodeThatNoClientHasAdmittedProvesNoMiss(t *testing.T) {
 		wantSentence(t, c.nodes, c.want)
 	}
 }
+
+func TestARestartHidesNoTickThatNeedsNoOperator(t *testing.T) {
+	t.Parallel()
+	restored, tick := intact, committed("08:00", "ql1:web-1/a")
+	restored.stored.Restored = true
+	retrying := tick
+	retrying.Retry = &jobscript.Retry{Fencing: tick.Record.Fencing, Failed: 1, Next: timeAt("10:00")}
+	dropped := restored.with(tick.inState(jobscript.StateMiss))
+	dropped.stored.Drop = jobscript.Control{Version: 1, Since: tickAt, Until: tickAt + 1, By: "ops"}
+	wantSentence(t, thrice(restored.waiting()), string(WordWaiting))
+	wantSentence(t, thrice(restored.queued()), string(WordQueued))
+	running := restored.with(retrying).lockedAt("08:00", tick.Record.Owner)
+	wantSentence(t, thrice(running), string(WordRetrying))
+	wantSentence(t, thrice(dropped), string(WordDropped))
+}
